@@ -217,7 +217,7 @@ final class HostServices implements AgentCore.Extension {
         otherClusters.start();
         nodeMonitor.start();
         preflightMonitor.start();
-        rollbacks.startup(cluster.health()::latestFull, cluster.sharedState(), config.healthInterval());
+        rollbacks.start(cluster.health()::latestFull, cluster.sharedState(), config.healthInterval());
     }
 
     @Override

@@ -137,7 +137,7 @@ final class HealthReportingIT {
                     TIMEOUT,
                     () -> agent.client().health().cluster().reasons().toString(),
                     reasons -> reasons.contains(stoppedAgent.name() + " (")
-                            && reasons.contains("has been kept down on purpose since"));
+                            && reasons.contains("is stopped for maintenance"));
         }
 
         crashedAgent.destroyEtcd();

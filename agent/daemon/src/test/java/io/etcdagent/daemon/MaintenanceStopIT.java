@@ -52,7 +52,7 @@ final class MaintenanceStopIT {
         assertEquals(Phase.HOOK, record.phase());
 
         // Refused rather than queued, because a restart long after the request would surprise the operator.
-        assertRefused(() -> peer.submit(OperationKind.RESTART), "has been kept down on purpose since");
+        assertRefused(() -> peer.submit(OperationKind.RESTART), "is stopped for maintenance");
         assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
         assertRefused(() -> unlock(agent, "another", true), "not to another");
         assertRefused(() -> unlock(agent, stopId, false), "start it again with: etcd-agentctl start");

@@ -390,7 +390,7 @@ final class RebuildIT {
         Await.until(
                 "the high-water mark is recorded",
                 TIMEOUT,
-                () -> extractNumber("(?s)\"cluster\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
+                () -> extractNumber("(?s)\"clusterMark\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
     }
 
     private static long extractNumber(String pattern, String text) {

@@ -62,7 +62,7 @@ final class RolloutPlanningIT {
         etcdctl.run("put", ROLLOUTS_PREFIX + "of-the-future", record);
         etcdctl.run("put", ROLLOUTS_PREFIX + "current", "{\"version\":1,\"id\":\"of-the-future\"}");
 
-        agents.get(0).awaitPendingWork("of-the-future has version 3");
+        agents.get(0).awaitPendingWork("of-the-future has format version 3");
         AgentProblemException refusal =
                 assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
         assertEquals(503, refusal.problem().status());

@@ -169,7 +169,7 @@ class TlsDiscoveryIT {
 
         assertEquals(2, AgentProcesses.awaitExitStatus(startUnprivileged("--check-config")));
 
-        assertLogLine("PROBLEM +" + key + ": the agent's user .* may not read it .*");
+        assertLogLine("PROBLEM +" + key + ": permission denied for user .*");
     }
 
     @Test
@@ -178,8 +178,8 @@ class TlsDiscoveryIT {
 
         assertEquals(1, AgentProcesses.awaitExitStatus(startUnprivileged()));
 
-        assertLogLine(
-                "etcd-agent: " + environmentFile + ", with the settings of .*, cannot be read: the agent's user .*");
+        assertLogLine("etcd-agent: " + environmentFile
+                + ", with the settings of .*, cannot be read: permission denied for user .*");
         assertEquals(1, Files.readAllLines(log()).size());
     }
 

@@ -10,69 +10,64 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * All checks, in the order in which they are listed. Each says why its threshold is where it is, based on etcd's
- * documentation, its source, or the alert rules that come with it (contrib/mixin).
+ * The detailed health checks, in display order. The default thresholds are based on etcd's documentation, source code
+ * and alerting rules (contrib/mixin).
  */
 public enum Check {
     DISK_FREE(
             Unit.PERCENT,
             "10%",
-            "etcd exits when it cannot extend its log, 64 MiB at a time, and a defragmentation needs space for a"
-                    + " second backend file."),
+            "etcd exits if it cannot allocate the next 64 MiB WAL segment, and defragmentation needs space for a copy"
+                    + " of the database."),
     QUOTA_USE(
             Unit.PERCENT,
             "80%",
-            "At the quota etcd raises the alarm NOSPACE, and the whole cluster rejects writes until an operator clears"
-                    + " it; etcd's own rules alert at 95 %."),
+            "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until it is cleared."
+                    + " etcd's upstream rules alert at 95%."),
     FRAGMENTATION(
             Unit.PERCENT,
             "50%",
-            "Free pages count against the quota, and are read and copied with every snapshot; etcd's own rules alert when"
-                    + " less than half of a file of that size is in use."),
+            "Free pages count against the quota and are copied with every snapshot. etcd's upstream rules alert"
+                    + " at 50% for databases over 100 MiB."),
     FSYNC_LATENCY(
             Unit.SECONDS,
             "10ms",
-            "No write is acknowledged before a quorum has it on disk; etcd's documentation recommends less than"
-                    + " 10 ms."),
-    COMMIT_LATENCY(
-            Unit.SECONDS,
-            "25ms",
-            "Reads and writes wait for a running commit; etcd's documentation recommends less than 25 ms."),
+            "Writes are acknowledged only after a quorum has synced them. etcd recommends a p99 below 10 ms."),
+    COMMIT_LATENCY(Unit.SECONDS, "25ms", "Slow commits delay reads and writes. etcd recommends a p99 below 25 ms."),
     LEADER_CHANGES(
             Unit.COUNT,
             "3",
-            "Without a leader nothing can be written; a rolling restart causes one or two changes, and etcd's own"
+            "Writes stall during elections. A rolling restart causes one or two leader changes, and etcd's upstream"
                     + " rules alert at four."),
     RAFT_LAG(
             Unit.COUNT,
             "1000",
-            "etcd rejects requests when it is 5000 entries behind; at 1000 no other member is stopped (gate"
-                    + " caught-up)."),
+            "A member rejects requests when it is 5000 entries behind. At 1000, the caught-up gate blocks restarts"
+                    + " of other members."),
     CERTIFICATE_EXPIRY(
             Unit.SECONDS,
             "7d",
-            "Once it has expired, members and clients can no longer connect; a week leaves time to renew it."),
+            "Members and clients cannot connect once a certificate expires. A week leaves time to renew it."),
     OPEN_FILES(
             Unit.PERCENT,
             "80%",
-            "Each client needs one. With none left, etcd accepts no connections and cannot create its next log file;"
-                    + " etcd itself warns at 80 %."),
+            "Without free file descriptors, etcd cannot accept connections or create WAL segments. etcd itself"
+                    + " warns at 80%."),
     PROGRAM_REPLACED(
             Unit.COUNT,
             "0",
-            "The next start of etcd, even after a crash or a reboot, runs the program on the disk: an unplanned"
-                    + " upgrade of one member.");
+            "The next start of etcd, even after a crash or reboot, would be an unplanned upgrade of one member.");
 
     private static final String OFF = "off";
 
     private static final Map<String, Double> UNIT_MULTIPLIERS =
             Map.of("%", 1.0, "", 1.0, "ms", 0.001, "s", 1.0, "m", 60.0, "h", 3600.0, "d", 86_400.0);
 
-    /** The unit of a check's value, and how an operator writes a threshold in that unit. */
+    /** The unit of a check's value, and the syntax of its threshold. */
     private enum Unit {
         PERCENT("a percentage such as 80%", "(\\d{1,3}(?:\\.\\d{1,3})?)(%)"),
-        SECONDS("a time such as 10ms, 1s, 5m, 2h or 7d", "(\\d{1,9}(?:\\.\\d{1,3})?)(ms|s|m|h|d)"),
-        COUNT("a whole number", "(\\d{1,9})()");
+        SECONDS("a duration such as 10ms, 1s, 5m, 2h or 7d", "(\\d{1,9}(?:\\.\\d{1,3})?)(ms|s|m|h|d)"),
+        COUNT("an integer", "(\\d{1,9})()");
 
         private final String syntax;
         private final Pattern pattern;
@@ -93,7 +88,7 @@ public enum Check {
         this.rationale = rationale;
     }
 
-    /** The thresholds of all checks that are turned on. A check without a threshold is turned off. */
+    /** Returns the thresholds of the enabled checks. A check without a threshold is disabled. */
     public static Map<Check, Double> thresholds(Function<Check, OptionalDouble> thresholdSource) {
         Map<Check, Double> thresholds = new EnumMap<>(Check.class);
         for (Check check : values()) {
@@ -102,36 +97,36 @@ public enum Check {
         return Collections.unmodifiableMap(thresholds);
     }
 
-    /** The check's name for programs. It never changes. */
+    /** Returns the stable, machine-readable name. */
     public String id() {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
-    /** {@code percent}, {@code seconds} or {@code count}. */
+    /** Returns {@code percent}, {@code seconds} or {@code count}. */
     String unit() {
         return unit.name().toLowerCase(Locale.ROOT);
     }
 
-    /** The default, as an operator would write it. */
+    /** Returns the default threshold in configuration syntax. */
     public String defaultThreshold() {
         return defaultThreshold;
     }
 
-    /** Why the default is what it is. */
+    /** Returns the explanation of the default threshold. */
     public String rationale() {
         return rationale;
     }
 
-    /** Whether an operator can set the threshold, or turn the check off. */
+    /** Returns whether the threshold can be changed or the check disabled. */
     boolean isConfigurable() {
         return this != PROGRAM_REPLACED;
     }
 
     /**
-     * Reads a threshold as an operator writes it.
+     * Parses a configured threshold.
      *
-     * @return in percent, in seconds or as a count; empty for {@code off}
-     * @throws IllegalArgumentException if the text does not have the {@link #syntax}
+     * @return the value in the check's unit, or empty for {@code off}
+     * @throws IllegalArgumentException if the text does not match the {@link #syntax}
      */
     public OptionalDouble parseThreshold(String text) {
         if (text.strip().equals(OFF)) {
@@ -147,7 +142,7 @@ public enum Check {
         return OptionalDouble.of(value);
     }
 
-    /** What an operator may write as a threshold. */
+    /** Returns a description of the valid threshold values. */
     public String syntax() {
         return unit.syntax + ", or " + OFF;
     }

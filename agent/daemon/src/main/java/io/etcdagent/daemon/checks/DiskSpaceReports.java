@@ -24,20 +24,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells the other agents how much disk space this node's member has, so that any of them can clear the alarm NOSPACE.
+ * Publishes the local member's free disk space, so that any agent can safely clear the NOSPACE alarm.
  *
- * <p>Under that alarm etcd rejects puts, but not deletes. So a report is written in advance, under the agent's lease,
- * and deleted as soon as it is misleading and cannot be replaced. A report that exists can be relied on.
+ * <p>Under that alarm etcd rejects puts but accepts deletes. A report is therefore written in advance, under the
+ * agent's lease, and deleted once it is misleading and cannot be replaced. Any existing report is reliable.
  */
 public final class DiskSpaceReports implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(DiskSpaceReports.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
 
-    /** A report understates the free space by this fraction, so that it survives small changes. */
+    /** Reports understate the free space by this fraction, so that they stay valid through small changes. */
     private static final int SLACK_DIVISOR = 16;
 
-    /** The value of a member's key. */
+    /** The value stored in etcd. */
     @Json
     public record Report(long freeBytes) {}
 
@@ -49,10 +49,10 @@ public final class DiskSpaceReports implements AutoCloseable {
     private final Loop loop;
 
     /**
-     * Makes no call to etcd before {@link #start}.
+     * Creates the publisher.
      *
-     * @param freeBytes measures this node's disk
-     * @param lease the lease of this agent's registration
+     * @param freeBytes measures the local disk
+     * @param lease supplies the lease of this agent's registration
      */
     public DiskSpaceReports(
             EtcdFailover etcd,
@@ -76,7 +76,7 @@ public final class DiskSpaceReports implements AutoCloseable {
                 time);
     }
 
-    /** The space that etcd's user may still use beside the backend file; empty if that file is not found. */
+    /** Returns the usable space on the database file's file system, or empty if the file does not exist. */
     public static OptionalLong measure(Optional<Path> dataDirectory) {
         Optional<File> databaseFile = dataDirectory
                 .map(directory -> directory.resolve("member/snap/db").toFile())
@@ -88,7 +88,7 @@ public final class DiskSpaceReports implements AutoCloseable {
         loop.start();
     }
 
-    /** The free space that a member's agent vouches for; empty if there is no report, or it cannot be read. */
+    /** Returns the free space that a member's agent reported, or empty if there is no readable report. */
     public OptionalLong reportedFreeBytes(MemberId member) {
         try {
             return parse(etcd.get(keys.diskSpace(member), TIMEOUT));
@@ -113,7 +113,9 @@ public final class DiskSpaceReports implements AutoCloseable {
         }
     }
 
-    /** Whether a report never lets a defragmentation start without room, nor greatly overstates a shortage. */
+    /**
+     * Returns whether a report neither allows a defragmentation without enough space nor greatly overstates a shortage.
+     */
     static boolean isAccurate(long reported, long free, long required) {
         return reported >= required ? free >= required : free >= reported && free - free / 4 <= reported;
     }

@@ -12,17 +12,12 @@ import java.util.OptionalDouble;
 import java.util.regex.Pattern;
 
 /**
- * The values on etcd's own metrics page at one moment. They count from the start of its process, in seconds and bytes.
- * Not every version reports the optional ones.
+ * One scrape of etcd's metrics endpoint. Values are cumulative since etcd started, in seconds and bytes. The optional
+ * ones are not reported by every version.
  *
- * @param atNanos when the page was read, by a monotonic clock
- * @param walFsync how long etcd's log took to reach the disk
- * @param backendCommit how long commits to the backend file took
- * @param leaderChanges how many times this member saw a new leader, including its first one
- * @param quota the maximum size of the backend file; negative if it is unlimited
- * @param slowApplies entries that took longer to apply than they should
- * @param proposalsPending writes that are waiting for the quorum
- * @param proposalsFailed writes that did not get a quorum
+ * @param atNanos the time of the scrape, on a monotonic clock
+ * @param leaderChanges the number of leader changes seen, including the first election
+ * @param quota the database size limit, or a negative value if unlimited
  */
 public record EtcdMetrics(
         long atNanos,
@@ -38,22 +33,22 @@ public record EtcdMetrics(
 
     private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
 
-    /** A line of the Prometheus text format as etcd writes it, for the metrics that are used here. */
+    /** Matches a sample of the relevant metrics, in the Prometheus text format as etcd writes it. */
     private static final Pattern SAMPLE = Pattern.compile(
             "^(etcd_(?:disk|server)_\\w+(?:\\{le=\"" + NUMBER + "\"\\})?) (" + NUMBER + ")\n", Pattern.MULTILINE);
 
     /**
-     * How long something took, and how often.
+     * A latency histogram.
      *
-     * @param buckets the smallest first, without the unlimited one
-     * @param sum the sum of all durations, in seconds
+     * @param buckets in ascending order, excluding {@code +Inf}
+     * @param sum the sum of all observations, in seconds
      */
     public record Histogram(List<Bucket> buckets, long count, double sum) {
 
-        /** How many observations were no longer than the bound, including those in the smaller buckets. */
+        /** The cumulative count of observations up to and including the bound. */
         public record Bucket(double bound, long count) {}
 
-        /** What was added since an earlier state of this histogram. */
+        /** Returns the observations added since the previous snapshot. */
         Histogram since(Histogram previous) {
             return new Histogram(
                     buckets.stream()
@@ -72,9 +67,8 @@ public record EtcdMetrics(
         }
 
         /**
-         * The value that this share of the observations did not exceed, calculated as Prometheus does: the observations
-         * are taken to be evenly spread within a bucket, and those beyond the largest bound count as that bound.
-         * Meaningless if there are no observations.
+         * Estimates a quantile as Prometheus does: by linear interpolation within a bucket, capped at the largest
+         * bound. The result is undefined for an empty histogram.
          *
          * @param fraction between 0 and 1
          */
@@ -95,9 +89,9 @@ public record EtcdMetrics(
     }
 
     /**
-     * Reads the metrics page from the first URL that serves it.
+     * Scrapes the first URL that serves the metrics.
      *
-     * @throws IOException if none does; the message says why for each URL, in words for operators
+     * @throws IOException if all URLs fail. The message lists each error
      */
     static EtcdMetrics read(EtcdHttp http, List<URI> urls, long atNanos) throws IOException {
         List<String> failures = new ArrayList<>();
@@ -105,7 +99,7 @@ public record EtcdMetrics(
             try {
                 EtcdHttp.Response response = http.get(url, "/metrics", REQUEST_TIMEOUT);
                 if (response.status() != 200) {
-                    throw new IOException("the answer has status " + response.status());
+                    throw new IOException("HTTP status " + response.status());
                 }
                 return parse(response.body(), atNanos);
             } catch (IOException e) {
@@ -115,7 +109,11 @@ public record EtcdMetrics(
         throw new IOException(String.join("; ", failures));
     }
 
-    /** @throws IOException if this is another page, or an incomplete one */
+    /**
+     * Parses a metrics page.
+     *
+     * @throws IOException if the page is truncated or not from etcd
+     */
     static EtcdMetrics parse(String page, long atNanos) throws IOException {
         Map<String, Double> samples = new LinkedHashMap<>();
         SAMPLE.matcher(page).results().forEach(line -> samples.put(line.group(1), Double.valueOf(line.group(2))));
@@ -144,8 +142,7 @@ public record EtcdMetrics(
 
     private static double required(Map<String, Double> samples, String name) throws IOException {
         return optional(samples, name)
-                .orElseThrow(() ->
-                        new IOException(name + " is missing: this is not etcd's metrics page, or only a part of it"));
+                .orElseThrow(() -> new IOException(name + " is missing: the response is truncated or not from etcd"));
     }
 
     private static OptionalDouble optional(Map<String, Double> samples, String name) {
@@ -153,7 +150,7 @@ public record EtcdMetrics(
         return value == null ? OptionalDouble.empty() : OptionalDouble.of(value);
     }
 
-    /** Whether both pages are from the same process of etcd: its counters only grow. */
+    /** Returns whether both scrapes can be from the same etcd process, whose counters never decrease. */
     boolean isSameProcess(EtcdMetrics previous) {
         return walFsync.count() >= previous.walFsync.count();
     }

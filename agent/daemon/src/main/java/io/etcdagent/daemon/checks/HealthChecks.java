@@ -28,12 +28,12 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Evaluates the checks, based on earlier measurements. Makes no requests. No check opens or closes a gate.
+ * Evaluates the detailed checks from cached measurements. Makes no requests and does not affect gates.
  *
- * @param thresholds of the checks that are turned on
- * @param latest the last measurement of this node; empty before the first one
- * @param age how long ago the last measurement was
- * @param now the time by this node's wall clock
+ * @param thresholds the thresholds of the enabled checks
+ * @param latest the latest measurement, or empty before the first one
+ * @param age the age of that measurement
+ * @param now the wall-clock time
  */
 public record HealthChecks(
         Map<Check, Double> thresholds,
@@ -42,33 +42,33 @@ public record HealthChecks(
         Duration age,
         Instant now) {
 
-    /** The node is measured every minute. An older measurement says nothing about the present. */
+    /** Three times the measurement interval. */
     private static final Duration MAX_MEASUREMENT_AGE = Duration.ofMinutes(3);
 
-    /** Two segments of etcd's log, which it creates in advance. With less space, etcd cannot go on for long. */
+    /** The size of two WAL segments, which etcd preallocates. With less free space, etcd will soon fail. */
     private static final long MIN_FREE_BYTES = 128L << 20;
 
-    /** In percent of the quota, and of the files that etcd may have open. */
+    /** Applies to the quota and the open file limit. */
     private static final double CRITICAL_PERCENT = 95;
 
-    /** Free pages do no harm in a smaller backend file (etcd's own rules: etcdDatabaseHighFragmentationRatio). */
+    /** Fragmentation of smaller databases is harmless (upstream alert etcdDatabaseHighFragmentationRatio). */
     private static final long MIN_FRAGMENTATION_DB_SIZE = 100L << 20;
 
-    /** The same period that alerts on these metrics commonly use (rate over 5 minutes in etcd's own rules). */
+    /** The same window as etcd's upstream alerting rules. */
     private static final Duration LATENCY_WINDOW = Duration.ofMinutes(5);
 
-    /** With fewer observations, the 99th percentile is simply the slowest one. */
+    /** With fewer samples, p99 is simply the maximum. */
     private static final long MIN_SAMPLES = 100;
 
-    /** The files that etcd reserves for itself. Clients beyond that wait (reservedInternalFDNum in embed/etcd.go). */
+    /** Reserved by etcd for internal use and unavailable to clients (reservedInternalFDNum in embed/etcd.go). */
     private static final long RESERVED_FILE_DESCRIPTORS = 150;
 
-    /** What the kernel adds to the path of a program whose file is gone (proc(5), {@code /proc/PID/exe}). */
+    /** The suffix of {@code /proc/PID/exe} when the executable has been deleted (proc(5)). */
     private static final String DELETED_SUFFIX = " (deleted)";
 
     private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
 
-    /** Thrown if a check has no result. The message says why, in words that follow "Not known: ". */
+    /** Thrown when a check cannot be evaluated. The message is the cause. */
     private static final class NoResultException extends Exception {
 
         private static final long serialVersionUID = 1;
@@ -78,7 +78,7 @@ public record HealthChecks(
         }
     }
 
-    /** All checks that are turned on. */
+    /** Returns the results of all enabled checks. */
     List<CheckView> views() {
         return Stream.of(Check.values())
                 .filter(thresholds::containsKey)
@@ -86,7 +86,7 @@ public record HealthChecks(
                 .toList();
     }
 
-    /** What each critical check found, and what to do. */
+    /** Returns the message and remedy of each critical check. */
     public static List<String> imminentFailures(List<CheckView> checks) {
         return checks.stream()
                 .filter(check -> check.state() == CheckState.CRITICAL)
@@ -100,8 +100,8 @@ public record HealthChecks(
                 case DISK_FREE -> diskFree();
                 case QUOTA_USE -> quotaUse();
                 case FRAGMENTATION -> fragmentation();
-                case FSYNC_LATENCY -> latency(check, "an fsync of its log", EtcdMetrics::walFsync);
-                case COMMIT_LATENCY -> latency(check, "a commit to its backend file", EtcdMetrics::backendCommit);
+                case FSYNC_LATENCY -> latency(check, "WAL fsync", EtcdMetrics::walFsync);
+                case COMMIT_LATENCY -> latency(check, "Backend commit", EtcdMetrics::backendCommit);
                 case LEADER_CHANGES -> leaderChanges();
                 case RAFT_LAG -> raftLag();
                 case CERTIFICATE_EXPIRY -> certificateExpiry();
@@ -109,11 +109,11 @@ public record HealthChecks(
                 case PROGRAM_REPLACED -> programReplaced();
             };
         } catch (NoResultException e) {
-            return view(check, CheckState.UNKNOWN, "Not known: " + e.getMessage() + ".", null, "");
+            return view(check, CheckState.UNKNOWN, "No result: " + e.getMessage() + ".", null, null);
         }
     }
 
-    /** A check warns beyond its threshold. What is critical does not depend on the threshold. */
+    /** Returns a warning if the threshold is violated. The critical state is independent of the threshold. */
     private CheckView evaluate(Check check, double value, boolean critical, String message, String remedy) {
         CheckState state = critical
                 ? CheckState.CRITICAL
@@ -121,12 +121,13 @@ public record HealthChecks(
         return view(check, state, message, value, remedy);
     }
 
-    /** A check that is fine and has no number to show. */
+    /** Returns a passing result without a value. */
     private CheckView ok(Check check, String message) {
-        return view(check, CheckState.OK, message, null, "");
+        return view(check, CheckState.OK, message, null, null);
     }
 
-    private CheckView view(Check check, CheckState state, String message, @Nullable Double value, String remedy) {
+    private CheckView view(
+            Check check, CheckState state, String message, @Nullable Double value, @Nullable String remedy) {
         return new CheckView(
                 check.id(),
                 state,
@@ -152,27 +153,28 @@ public record HealthChecks(
         DiskSpace disk = disks.stream()
                 .min(comparing((DiskSpace candidate) -> candidate.free() >= MIN_FREE_BYTES)
                         .thenComparingDouble(DiskSpace::freePercent))
-                .orElseThrow(() -> new NoResultException("etcd's data directory is not known"));
+                .orElseThrow(() -> new NoResultException("etcd's data directory is unknown"));
         return evaluate(
                 Check.DISK_FREE,
                 disk.freePercent(),
                 disk.free() < MIN_FREE_BYTES,
-                FileSize.format(disk.free()) + " of " + FileSize.format(disk.total()) + " ("
-                        + formatPercent(disk.freePercent()) + ") is free on the file system of " + disk.directory()
-                        + ".",
-                "See what uses the space: df -h " + disk.directory() + "; du -xh --max-depth=2 " + disk.directory()
-                        + " | sort -h. Enlarge the file system, or delete files that are not etcd's; never delete"
-                        + " anything in member/");
+                FileSize.format(disk.free()) + " of " + FileSize.format(disk.total()) + " is free on "
+                        + disk.directory() + " (" + formatPercent(disk.freePercent()) + ", threshold "
+                        + formatPercent(threshold(Check.DISK_FREE)) + ").",
+                "Check the disk usage: df -h " + disk.directory() + "; du -xh --max-depth=2 " + disk.directory()
+                        + " | sort -h. Enlarge the file system or delete unrelated files. Never delete anything in member/");
     }
 
-    /** etcd counts the whole file, including free pages. */
+    /** etcd counts the whole file against the quota, including free pages. */
     private CheckView quotaUse() throws NoResultException {
-        // The quota does not change while etcd is running, so an old measurement still counts.
+        // The quota is fixed while etcd runs, so an old measurement is still valid.
         NodeMeasurements node = latest.orElseThrow(HealthChecks::notYetMeasured);
         OptionalLong quota = node.quota();
         if (quota.isEmpty()) {
-            throw new NoResultException("neither etcd's metrics nor its settings show its quota"
-                    + node.etcdMetricsFailure().map(reason -> "; " + reason).orElse(""));
+            throw new NoResultException("the quota is not in etcd's metrics or configuration"
+                    + node.etcdMetricsFailure()
+                            .map(reason -> " (" + reason + ")")
+                            .orElse(""));
         }
         if (quota.getAsLong() <= 0) {
             return ok(Check.QUOTA_USE, "This member has no quota.");
@@ -180,10 +182,9 @@ public record HealthChecks(
         long size = cluster.localId()
                 .flatMap(cluster::status)
                 .map(MemberStatus::dbSize)
-                .orElseThrow(
-                        () -> new NoResultException("the local member does not report the size of its backend file"));
+                .orElseThrow(() -> new NoResultException("the local member did not report its database size"));
         double usedPercent = 100.0 * size / quota.getAsLong();
-        // The file also contains old revisions, which often take up most of the space.
+        // Inspect the file rather than the live keys, because old revisions often take up most of the space.
         String tablesCommand = node.disks().stream()
                 .findFirst()
                 .map(data ->
@@ -193,11 +194,12 @@ public record HealthChecks(
                 Check.QUOTA_USE,
                 usedPercent,
                 usedPercent >= CRITICAL_PERCENT,
-                "The backend file of this member uses " + FileSize.format(size) + " of its quota of "
-                        + FileSize.format(quota.getAsLong()) + " (" + formatPercent(usedPercent) + ").",
-                "See which keys use the space: " + tablesCommand
-                        + ". Compact old revisions (etcdctl compact REVISION), then release the free pages:"
-                        + " etcd-agentctl defragment --cluster. Or set a larger --quota-backend-bytes on all members");
+                "Database size is " + FileSize.format(size) + " of a " + FileSize.format(quota.getAsLong()) + " quota ("
+                        + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USE))
+                        + ").",
+                "Find the largest keys: " + tablesCommand
+                        + ". Compact old revisions (etcdctl compact REVISION), then reclaim the space:"
+                        + " etcd-agentctl defragment --cluster. Alternatively, increase --quota-backend-bytes on all members");
     }
 
     private CheckView fragmentation() {
@@ -207,18 +209,19 @@ public record HealthChecks(
                 .filter(entry -> entry.getValue().dbSize() >= MIN_FRAGMENTATION_DB_SIZE)
                 .max(comparingDouble(entry -> fragmentationPercent(entry.getValue())));
         if (worst.isEmpty()) {
-            return ok(Check.FRAGMENTATION, "No member reports a backend file over 100 MiB.");
+            return ok(Check.FRAGMENTATION, "No member reports a database larger than 100 MiB.");
         }
         MemberStatus status = worst.get().getValue();
         return evaluate(
                 Check.FRAGMENTATION,
                 fragmentationPercent(status),
                 false,
-                "The backend file of " + worst.get().getKey().label() + " has the largest share of free pages: "
+                "Fragmentation is " + formatPercent(fragmentationPercent(status)) + " on "
+                        + worst.get().getKey().label() + ": "
                         + FileSize.format(status.dbSize() - status.dbSizeInUse()) + " of "
                         + FileSize.format(status.dbSize())
-                        + ".",
-                "Rewrite the files without them, one member at a time: etcd-agentctl defragment --cluster");
+                        + " is unused (threshold " + formatPercent(threshold(Check.FRAGMENTATION)) + ").",
+                "Defragment the members one at a time: etcd-agentctl defragment --cluster");
     }
 
     private static double fragmentationPercent(MemberStatus status) {
@@ -230,25 +233,25 @@ public record HealthChecks(
         List<EtcdMetrics> samples = metrics(LATENCY_WINDOW);
         Histogram observed = latencies.apply(last(samples)).since(latencies.apply(samples.get(0)));
         if (observed.count() <= 0) {
-            return ok(check, "Nothing was written in the last " + formatWindow(samples) + ".");
+            return ok(check, "No writes in the last " + formatWindow(samples) + ".");
         }
         double p99 = observed.quantile(0.99);
         if (observed.count() < MIN_SAMPLES && check.isViolated(p99, threshold(check))) {
-            throw new NoResultException("too little was written in the last " + formatWindow(samples) + " to tell");
+            throw new NoResultException(
+                    "too few samples (" + observed.count() + " in the last " + formatWindow(samples) + ")");
         }
         return evaluate(
                 check,
                 p99,
                 false,
-                "In the last " + formatWindow(samples) + " " + operation + " took no longer than " + formatDuration(p99)
-                        + " in 99 % of " + observed.count() + " cases.",
-                "See what else uses that disk: iostat -x 5 3; pidstat -d 5 3. Give etcd's data its own disk, or its"
-                        + " process a higher I/O priority: ionice -c2 -n0 -p $(pgrep -x etcd)");
+                operation + " p99 is " + formatDuration(p99) + " (threshold " + formatDuration(threshold(check)) + ").",
+                "Check for competing I/O: iostat -x 5 3; pidstat -d 5 3. Move etcd's data to a dedicated disk, or raise its"
+                        + " I/O priority: ionice -c2 -n0 -p $(pgrep -x etcd)");
     }
 
     private CheckView leaderChanges() throws NoResultException {
         List<EtcdMetrics> samples = metrics(NodeMonitor.METRICS_RETENTION);
-        // The first leader that a member sees after its start is not a change.
+        // The first election after startup is not a leader change.
         double baseline = Math.max(1, samples.get(0).leaderChanges());
         long changes = (long) Math.max(0, last(samples).leaderChanges() - baseline);
         return evaluate(
@@ -256,14 +259,14 @@ public record HealthChecks(
                 (double) changes,
                 false,
                 changes + (changes == 1 ? " leader change" : " leader changes") + " in the last "
-                        + formatWindow(samples) + ".",
-                "See why members lost their leader: journalctl -u etcd --since -1h | grep -E 'lost leader|elected leader|slow';"
-                        + " slow disks and a slow network are the usual causes: etcd-agentctl health --detail on each node");
+                        + formatWindow(samples) + " (threshold " + formatNumber(threshold(Check.LEADER_CHANGES)) + ").",
+                "Check etcd's log: journalctl -u etcd --since -1h | grep -E 'lost leader|elected leader|slow'."
+                        + " The usual causes are slow disks and networks. On each node, run: etcd-agentctl health --detail");
     }
 
-    /** Learners are left out, because they are still catching up. */
+    /** Learners are excluded, because they are still catching up. */
     private CheckView raftLag() throws NoResultException {
-        // 0 means that the field was not sent.
+        // An applied index of 0 means that the field was not sent.
         Map.Entry<Member, MemberStatus> slowest = cluster.statusByMember().entrySet().stream()
                 .filter(entry -> !entry.getKey().learner() && entry.getValue().raftAppliedIndex() > 0)
                 .min(comparingLong(entry -> entry.getValue().raftAppliedIndex()))
@@ -273,15 +276,14 @@ public record HealthChecks(
                 Check.RAFT_LAG,
                 (double) lag,
                 false,
-                slowest.getKey().label() + " is furthest behind: " + lag + " entries.",
-                "On its node, see whether the disk or the CPU is the cause: etcd-agentctl health --detail; journalctl"
-                        + " -u etcd -n 50");
+                "Maximum raft lag is " + lag + " entries, on "
+                        + slowest.getKey().label() + " (threshold " + formatNumber(threshold(Check.RAFT_LAG)) + ").",
+                "Check that member's disk and CPU. On its host, run: etcd-agentctl health --detail; journalctl -u etcd -n 50");
     }
 
     /**
-     * The check is critical if the purpose of a file is about to fail: if the certificate that is presented expires, or
-     * the last trusted authority. For the other certificates in a file, such as an old or an intermediate authority, it
-     * only warns.
+     * Critical if a file is about to become unusable, because the leaf certificate or the last trusted CA expires.
+     * Other certificates in a file, such as an old or intermediate CA, only cause a warning.
      */
     private CheckView certificateExpiry() throws NoResultException {
         List<CertificateFile> files = requireMeasurement().certificates();
@@ -292,7 +294,7 @@ public record HealthChecks(
         for (CertificateFile file : files) {
             for (CertificateInfo certificate : file.certificates()) {
                 double secondsLeft = seconds(Duration.between(now, certificate.notAfter()));
-                String subject = file.certificates().size() > 1 ? ", that of " + certificate.subject() + "," : "";
+                String subject = file.certificates().size() > 1 ? " (" + certificate.subject() + ")" : "";
                 String description = file.file()
                         + subject
                         + (secondsLeft < 0 ? " expired at " : " expires at ")
@@ -319,67 +321,65 @@ public record HealthChecks(
         return evaluate(
                 Check.CERTIFICATE_EXPIRY,
                 minSecondsLeft,
-                files.stream()
-                        .anyMatch(file ->
-                                file.expiry().filter(criticalCutoff::isAfter).isPresent()),
+                files.stream().flatMap(file -> file.expiry().stream()).anyMatch(criticalCutoff::isAfter),
                 expiring.isEmpty()
-                        ? "Next of " + certificateCount + " certificates: " + nextExpiry + "."
-                        : String.join("; ", expiring) + ".",
-                "Renew it in place: etcd and the agent reload certificates and keys without a restart. "
+                        ? "Earliest expiry of " + certificateCount + " certificates: " + nextExpiry + "."
+                        : String.join(". ", expiring) + ".",
+                "Renew the certificate in place. etcd and the agent reload certificates and keys without a restart. "
                         + TlsAdvice.CA_ROTATION_STEPS);
     }
 
     private CheckView openFiles() throws NoResultException {
         ProcessStats etcd = process();
         long maxFiles = Math.max(1, etcd.maxOpenFiles() - RESERVED_FILE_DESCRIPTORS);
-        double used = 100.0 * etcd.openFiles() / maxFiles;
+        double usedPercent = 100.0 * etcd.openFiles() / maxFiles;
         return evaluate(
                 Check.OPEN_FILES,
-                used,
-                used > CRITICAL_PERCENT,
-                "etcd has " + etcd.openFiles() + " files and connections open, and accepts no more clients at "
-                        + maxFiles + " (" + formatPercent(used) + ").",
-                "Raise the limit: LimitNOFILE=65536 in the [Service] section of its unit (systemctl edit etcd), then:"
-                        + " etcd-agentctl restart. See which clients are connected: ss -tnp 'sport = :2379'");
+                usedPercent,
+                usedPercent > CRITICAL_PERCENT,
+                "etcd has " + etcd.openFiles() + " of " + maxFiles + " usable file descriptors open ("
+                        + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.OPEN_FILES))
+                        + ").",
+                "Set LimitNOFILE=65536 in the unit's [Service] section (systemctl edit etcd), then run:"
+                        + " etcd-agentctl restart. To list the connected clients, run: ss -tnp 'sport = :2379'");
     }
 
-    /** The program on the disk is replaced by an upgrade of etcd's package, for example. */
+    /** Detects that the executable was replaced on disk, for example by a package upgrade. */
     private CheckView programReplaced() throws NoResultException {
-        String program = process().executable();
-        boolean replaced = program.endsWith(DELETED_SUFFIX);
+        String executable = process().executable();
+        boolean replaced = executable.endsWith(DELETED_SUFFIX);
         return evaluate(
                 Check.PROGRAM_REPLACED,
                 replaced ? 1 : 0,
                 false,
                 replaced
-                        ? program.substring(0, program.length() - DELETED_SUFFIX.length())
-                                + " was replaced after etcd started: the next start runs the new program."
-                        : "etcd runs the program on the disk.",
-                "Restart all members, so that all run the new program: etcd-agentctl rolling-restart");
+                        ? executable.substring(0, executable.length() - DELETED_SUFFIX.length())
+                                + " was replaced after etcd started. The next start will run the new binary."
+                        : "The running etcd binary matches the one on disk.",
+                "Restart all members to run the new binary: etcd-agentctl rolling-restart");
     }
 
-    /** The last measurement of this node, if it is recent enough. */
+    /** Returns the latest measurement, or throws if it is missing or stale. */
     private NodeMeasurements requireMeasurement() throws NoResultException {
         NodeMeasurements node = latest.orElseThrow(HealthChecks::notYetMeasured);
         if (age.compareTo(MAX_MEASUREMENT_AGE) > 0) {
-            throw new NoResultException("the last check was " + formatDuration(seconds(age))
-                    + " ago, and the next one hangs; check etcd's disk, and: journalctl -u etcd-agent -n 50");
+            throw new NoResultException("measurements have been stuck for " + formatDuration(seconds(age))
+                    + ". Check etcd's disk and journalctl -u etcd-agent -n 50");
         }
         return node;
     }
 
     private static NoResultException notYetMeasured() {
-        return new NoResultException("this agent has just started and has not checked yet");
+        return new NoResultException("the first measurement has not completed yet");
     }
 
     private ProcessStats process() throws NoResultException {
         return requireMeasurement()
                 .process()
-                .orElseThrow(() -> new NoResultException(
-                        "etcd is not running, or runs as another user, whose processes this agent may not inspect"));
+                .orElseThrow(() -> new NoResultException("etcd is not running or runs as a different user"));
     }
 
-    /** etcd's metrics that were read within that time, the newest last; at least two. */
+    /** Returns the scrapes within the window, oldest first. Throws if there are fewer than two. */
     private List<EtcdMetrics> metrics(Duration window) throws NoResultException {
         NodeMeasurements node = requireMeasurement();
         if (node.etcdMetricsFailure().isPresent()) {
@@ -389,7 +389,7 @@ public record HealthChecks(
                 .filter(candidate -> last(node.etcdMetrics()).atNanos() - candidate.atNanos() <= window.toNanos())
                 .toList();
         if (samples.size() < 2) {
-            throw new NoResultException("etcd's metrics have not been read twice since it started");
+            throw new NoResultException("waiting for a second scrape of etcd's metrics");
         }
         return samples;
     }
@@ -407,10 +407,10 @@ public record HealthChecks(
     }
 
     private static String formatPercent(double percent) {
-        return formatNumber(percent) + " %";
+        return formatNumber(percent) + "%";
     }
 
-    /** The time in the largest unit of which there are at least two. */
+    /** Formats a duration in the largest unit that yields a value of at least two. */
     private static String formatDuration(double seconds) {
         if (seconds < 120) {
             return seconds < 1 ? formatNumber(seconds * 1000) + " ms" : formatNumber(seconds) + " s";
@@ -422,7 +422,8 @@ public record HealthChecks(
         return minutes < 2880 ? minutes / 60 + " h" : minutes / 1440 + " d";
     }
 
+    /** Formats a number with at most one decimal. */
     private static String formatNumber(double value) {
-        return String.format(Locale.ROOT, "%.1f", value);
+        return String.format(Locale.ROOT, "%.1f", value).replaceFirst("\\.0$", "");
     }
 }

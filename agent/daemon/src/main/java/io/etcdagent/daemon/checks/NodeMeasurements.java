@@ -10,16 +10,15 @@ import java.util.Optional;
 import java.util.OptionalLong;
 
 /**
- * The facts about this node at one moment that no answer of a member contains.
+ * Measurements of this node that are not part of a member's status.
  *
- * @param etcdMetrics etcd's own metrics as they were read within the last hour, the newest last; empty if they could not be
- *     read now
- * @param etcdMetricsFailure why the metrics could not be read, in words for operators
- * @param quota the maximum size of etcd's backend file in bytes; negative if it is unlimited, empty if it is unknown
- * @param disks the file systems with etcd's data and log; empty if it is not known where these are
- * @param certificates the files with the certificates that etcd and this agent present and trust
- * @param process the local etcd; empty if it is not running, or if this agent may not inspect it
- * @param atNanos when the node was measured, by a monotonic clock
+ * @param etcdMetrics the scrapes of the last hour, oldest first, or empty if the latest scrape failed
+ * @param etcdMetricsFailure the error from the latest scrape
+ * @param quota the database size limit in bytes. Negative if unlimited, empty if unknown
+ * @param disks the file systems of etcd's data and WAL, or empty if their paths are unknown
+ * @param certificates the certificate and CA files of etcd and the agent
+ * @param process the local etcd process, or empty if it is not running or cannot be inspected
+ * @param atNanos the time of the measurement, on a monotonic clock
  */
 public record NodeMeasurements(
         List<EtcdMetrics> etcdMetrics,
@@ -30,17 +29,17 @@ public record NodeMeasurements(
         Optional<ProcessStats> process,
         long atNanos) {
 
-    /** The newest of etcd's metrics; empty if they could not be read. */
+    /** Returns the latest scrape, or empty if it failed. */
     public Optional<EtcdMetrics> latestEtcdMetrics() {
         return etcdMetrics.isEmpty() ? Optional.empty() : Optional.of(etcdMetrics.get(etcdMetrics.size() - 1));
     }
 
     /**
-     * The file system that a directory is on.
+     * The space on a directory's file system.
      *
-     * @param total its size in bytes
-     * @param free the bytes that are still available to etcd's user
-     * @param failure why the file system could not be checked, for operators; the numbers are then meaningless
+     * @param total the size in bytes
+     * @param free the bytes available to etcd's user
+     * @param failure the error from querying the file system, in which case the sizes are undefined
      */
     public record DiskSpace(Path directory, long total, long free, Optional<String> failure) {
 
@@ -50,7 +49,7 @@ public record NodeMeasurements(
                 return new DiskSpace(directory, store.getTotalSpace(), store.getUsableSpace(), Optional.empty());
             } catch (IOException e) {
                 return new DiskSpace(
-                        directory, 0, 0, Optional.of("the file system of " + directory + " cannot be checked: " + e));
+                        directory, 0, 0, Optional.of("cannot query the file system of " + directory + ": " + e));
             }
         }
 

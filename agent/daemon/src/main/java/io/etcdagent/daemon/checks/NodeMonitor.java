@@ -24,17 +24,18 @@ import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Measures this node repeatedly, and evaluates the last measurement on request. It measures on its own thread, so that
- * a disk or a host that hangs blocks nobody else.
+ * Measures this node periodically and evaluates the latest measurement on request. Runs on a dedicated thread, so that
+ * a hung disk or connection does not block other components.
  */
 public final class NodeMonitor implements AutoCloseable {
 
-    /** Each measurement costs etcd a few milliseconds for its metrics. */
+    /** Each measurement costs etcd a few milliseconds to serve its metrics. */
     public static final Duration INTERVAL = Duration.ofMinutes(1);
 
-    /** How long etcd's metrics are remembered, to show what has changed. */
+    /** How long scrapes are retained for computing rates. */
     static final Duration METRICS_RETENTION = Duration.ofHours(1);
 
     private final Sources sources;
@@ -46,28 +47,28 @@ public final class NodeMonitor implements AutoCloseable {
     private final Time time;
     private final Loop loop;
 
-    /** The metrics of one run of etcd, the newest last. Used only by the measuring thread. */
+    /** The scrapes of the current etcd process, oldest first. Confined to the loop thread. */
     private final List<EtcdMetrics> metrics = new ArrayList<>();
 
     private final long startNanos;
-    private volatile Optional<NodeMeasurements> latest = Optional.empty();
+    private volatile @Nullable NodeMeasurements latest;
 
     /**
-     * Where the measurements come from.
+     * The resources to measure.
      *
-     * @param metrics where etcd serves its metrics
-     * @param quota the quota of the backend file according to etcd's settings, for when the metrics do not report it
-     * @param directories the directories with etcd's data and, if that is elsewhere, its log
-     * @param certificates the files with the certificates that etcd and this agent present and trust
+     * @param metrics the URLs that may serve etcd's metrics
+     * @param quota the configured quota, used if the metrics do not report one
+     * @param directories etcd's data directory, and its WAL directory if separate
+     * @param certificates the certificate and CA files of etcd and the agent
      */
     public record Sources(List<URI> metrics, OptionalLong quota, List<Path> directories, List<Path> certificates) {
 
         /**
-         * Derives the sources from what is known about the member, and from what the agent itself uses.
+         * Derives the sources from the configuration of the member and the agent.
          *
-         * @param endpoint where the member serves clients
-         * @param client the files that the agent uses for TLS connections to the member
-         * @param listener the files with the certificates of the agent's own listener
+         * @param endpoint the member's client URL
+         * @param client the agent's client TLS files
+         * @param listener the certificate files of the agent's listener
          */
         public static Sources of(
                 URI endpoint, Optional<LocalMember> member, Optional<TlsFiles> client, List<Path> listener) {
@@ -76,7 +77,7 @@ public final class NodeMonitor implements AutoCloseable {
                                     member.stream().flatMap(localMember -> localMember.metricsUrls().stream()),
                                     Stream.of(endpoint))
                             .distinct()
-                            // A URL without TLS comes first, because it needs no handshake.
+                            // Prefer plain HTTP, which needs no handshake.
                             .sorted(Comparator.comparing(url -> !"http".equals(url.getScheme())))
                             .toList(),
                     member.map(LocalMember::quotaBytes).orElse(OptionalLong.empty()),
@@ -100,11 +101,11 @@ public final class NodeMonitor implements AutoCloseable {
     }
 
     /**
-     * Measures nothing before {@link #start}.
+     * Creates a monitor.
      *
-     * @param cluster returns the last view of the cluster
-     * @param etcdPid returns the process id of the local etcd; 0 while there is none
-     * @param thresholds of the checks that are turned on
+     * @param cluster supplies the latest cluster view
+     * @param etcdPid supplies the PID of the local etcd, or 0 if it is not running
+     * @param thresholds the thresholds of the enabled checks
      */
     public NodeMonitor(
             Sources sources,
@@ -129,18 +130,18 @@ public final class NodeMonitor implements AutoCloseable {
         loop.start();
     }
 
-    /** The last measurement; empty before the first one. */
+    /** Returns the latest measurement, or empty before the first one. */
     public Optional<NodeMeasurements> latest() {
-        return latest;
+        return Optional.ofNullable(latest);
     }
 
-    /** How long ago the last measurement was; before the first one, how long this agent has been running. */
+    /** Returns the time since the latest measurement, or since startup if there is none. */
     public Duration age() {
         return Duration.ofNanos(
-                time.nanos() - latest.map(NodeMeasurements::atNanos).orElse(startNanos));
+                time.nanos() - latest().map(NodeMeasurements::atNanos).orElse(startNanos));
     }
 
-    /** The quota of the etcd that is running now, which an operator may just have raised. Asks etcd. */
+    /** Queries etcd for its current quota, which may have been raised since the last measurement. */
     public OptionalLong currentQuota() {
         try {
             OptionalDouble quota =
@@ -151,20 +152,23 @@ public final class NodeMonitor implements AutoCloseable {
         }
     }
 
-    /** All checks that are turned on, as of now. */
+    /** Returns the results of all enabled checks. */
     public List<CheckView> checks() {
-        return new HealthChecks(thresholds, cluster.get(), latest, age(), time.now()).views();
+        return new HealthChecks(thresholds, cluster.get(), latest(), age(), time.now()).views();
     }
 
-    /** The second measurement follows soon after the first, which does not know the unit's process yet. So does the next one after a critical result, which degrades the node until it is refuted. */
+    /**
+     * Measures and returns the delay until the next measurement. The delay is short after the first one, when etcd's
+     * PID is not known yet, and after a critical result, which degrades the node until it clears.
+     */
     private Duration poll() {
-        boolean first = latest.isEmpty();
+        boolean first = latest == null;
         measure();
         boolean critical = checks().stream().anyMatch(check -> check.state() == CheckState.CRITICAL);
         return first || critical ? interval.dividedBy(10) : interval;
     }
 
-    /** Measures once. Not thread-safe. */
+    /** Takes one measurement. Not thread-safe. */
     void measure() {
         Optional<String> failure = Optional.empty();
         OptionalDouble quota = OptionalDouble.empty();
@@ -175,16 +179,16 @@ public final class NodeMonitor implements AutoCloseable {
             metrics.add(sample);
             quota = sample.quota();
         } catch (IOException e) {
-            failure = Optional.of("etcd's metrics cannot be read: " + e.getMessage());
+            failure = Optional.of("cannot read etcd's metrics: " + e.getMessage());
         }
-        latest = Optional.of(new NodeMeasurements(
+        latest = new NodeMeasurements(
                 failure.isPresent() ? List.of() : List.copyOf(metrics),
                 failure,
                 quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : sources.quota(),
                 sources.directories().stream().map(DiskSpace::of).toList(),
                 sources.certificates().stream().map(CertificateFile::read).toList(),
                 ProcessStats.read(etcdPid.getAsLong()),
-                time.nanos()));
+                time.nanos());
     }
 
     @Override

@@ -8,19 +8,17 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * A process as the kernel sees it (proc(5)). This works even if etcd no longer accepts connections.
+ * Process information from proc(5), which is available even if etcd no longer accepts connections.
  *
- * @param executable the path of the program that the process runs, as {@code /proc/PID/exe} shows it
- * @param openFiles the number of files and connections that the process has open
- * @param maxOpenFiles how many it may have open now
+ * @param executable the target of {@code /proc/PID/exe}
+ * @param openFiles the number of open file descriptors
+ * @param maxOpenFiles the soft limit on open file descriptors
  */
 public record ProcessStats(String executable, long openFiles, long maxOpenFiles) {
 
     private static final String LIMIT_PREFIX = "Max open files";
 
-    /**
-     * The facts about a process; empty if it is not running, or if it belongs to another user and may not be inspected.
-     */
+    /** Reads the stats of a process. Returns empty if it is not running or belongs to another user. */
     public static Optional<ProcessStats> read(long pid) {
         Path process = Path.of("/proc", Long.toString(pid));
         try (Stream<Path> files = Files.list(process.resolve("fd"))) {

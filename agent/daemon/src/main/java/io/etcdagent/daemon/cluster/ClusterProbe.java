@@ -36,66 +36,64 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Asks every member directly, all in parallel, for no longer than {@link #PROBE_TIMEOUT}. It asks the local member at the local
- * endpoint, whatever that member advertises, and the others at their client URLs. If a member of another cluster than
- * the recorded one answers, the probe reports that and otherwise ignores the answer.
+ * Queries all members directly and in parallel, within {@link #PROBE_TIMEOUT}. The local member is queried at the local
+ * endpoint, regardless of the URLs it advertises. Responses from a different cluster than the cached one are reported
+ * and otherwise ignored.
  *
- * <p>Not thread-safe, except {@link #moveTo}.
+ * <p>Not thread-safe, except for {@link #moveTo}.
  */
 public final class ClusterProbe {
 
     private static final Logger log = LoggerFactory.getLogger(ClusterProbe.class);
 
     /**
-     * How long one call to one member may take; its client URLs share this time. It is twice etcd's default election
-     * timeout, so that an election does not look like an outage.
+     * Timeout of one call to one member, shared among its client URLs. Twice etcd's default election timeout, so that
+     * an election is not mistaken for an outage.
      */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
-    /** How long a connection attempt to a port of a member that did not respond may take. */
+    /** Connect timeout for probing the ports of an unresponsive member. */
     private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
 
-    /** How long a probe of all members may take. A member that has not answered by then counts as unreachable. */
+    /** Timeout of a whole probe. Members that have not responded by then are unreachable. */
     static final Duration PROBE_TIMEOUT = Duration.ofSeconds(6);
 
     /**
-     * The members to ask for a member list while this agent has never reached its own member, for example because it
-     * was installed after that member had failed. etcd's settings name the other members only by their peer URLs. The
-     * agent guesses that they serve clients on the same port as the local member. It accepts a member list from there
-     * only if the list contains one of those peer URLs.
+     * The fallback source of the member list when the agent has never reached the local member, for example because it
+     * was installed after the member failed. etcd's configuration has only the peer URLs of the other members, so their
+     * client URLs are guessed from the local client port. A member list is accepted only if it contains one of the
+     * configured peer URLs.
      *
-     * @param localName etcd's {@code --name} on this node
-     * @param localPeerUrls the peer URLs of this node
-     * @param peerUrls the peer URLs of all members, according to the settings of this node
-     * @param clientUrls the URLs where the other members may serve clients
+     * @param localName the local {@code --name}
+     * @param peerUrls the configured peer URLs of all members
+     * @param clientUrls the guessed client URLs of the other members
      */
     public record BootstrapPeers(String localName, List<URI> localPeerUrls, List<URI> peerUrls, List<URI> clientUrls) {
 
-        /** No other members are known. */
         public static final BootstrapPeers NONE = new BootstrapPeers("", List.of(), List.of(), List.of());
 
-        /** Whether the list belongs to the cluster in the settings: one of the other members must be in both. */
+        /** Returns whether the list shares a remote member with the configuration. */
         private boolean matches(MemberList list) {
             return list.members().stream()
                     .filter(member -> !isLocal(member))
                     .anyMatch(member -> member.peerUrls().stream().anyMatch(peerUrls::contains));
         }
 
-        /** Whether this is this node's own entry: both its name and its peer URL match. */
         private boolean isLocal(Member member) {
             return member.name().equals(localName) && member.peerUrls().stream().anyMatch(localPeerUrls::contains);
         }
     }
 
     /**
-     * A member to ask.
+     * A member to query.
      *
-     * @param expectedId the member that must answer; empty if any member may
-     * @param endpoints tried one after the other
+     * @param expectedId the member that must respond, or empty to accept any member
+     * @param endpoints the URLs to try, in order
      */
     record ProbeTarget(Optional<MemberId> expectedId, List<URI> endpoints) {
 
@@ -125,10 +123,10 @@ public final class ClusterProbe {
     }
 
     /**
-     * The answer of one member. The other fields are the same as in {@link MemberObservation}.
+     * The response of one member. See {@link MemberObservation} for the remaining components.
      *
-     * @param list the member list that this member returned after the linearizable read
-     * @param misdirected the endpoints that lead to another member of the same cluster, as {@code localhost} may
+     * @param list the member list, requested after the linearizable read
+     * @param misdirected the endpoints that lead to a different member of the same cluster, such as {@code localhost}
      */
     record ProbeResponse(
             Optional<URI> endpoint,
@@ -145,13 +143,13 @@ public final class ClusterProbe {
         }
 
         /**
-         * The list, if the member served a linearizable read before it. By then it had applied everything that was
-         * committed before the read, including membership changes, so a quorum stands behind the list. The separate
-         * read is necessary because etcd before 3.5 has no linearizable request for the member list.
+         * Returns the member list if it was preceded by a successful linearizable read. The member had then applied all
+         * committed membership changes, so the list is confirmed by a quorum. The separate read is needed because etcd
+         * before 3.5 has no linearizable member list request.
          */
         Optional<MemberList> confirmedList() {
-            boolean readSucceeded = readFailure.isEmpty()
-                    && status.filter(memberStatus -> !memberStatus.learner()).isPresent();
+            boolean readSucceeded =
+                    readFailure.isEmpty() && status.isPresent() && !status.get().learner();
             return readSucceeded ? list : Optional.empty();
         }
     }
@@ -166,18 +164,16 @@ public final class ClusterProbe {
     private final Supplier<DataLoss> dataLoss;
     private final BootstrapPeers bootstrapPeers;
 
-    private Optional<ClusterView> lastView = Optional.empty();
+    private @Nullable ClusterView lastView;
 
-    /** The cluster that this agent belongs to from the next probe on; empty for no change. */
+    /** The cluster to switch to at the next probe, if any. */
     private final AtomicReference<Optional<MemberList>> pendingMove = new AtomicReference<>(Optional.empty());
 
     /**
-     * Does not connect to any member yet.
+     * Creates a probe.
      *
-     * @param localEndpoint where the local member serves clients, according to its own configuration
-     * @param executor runs the calls; it needs one thread per member, or a member that hangs delays the others
-     * @param dataLoss returns the known losses of data
-     * @param bootstrapPeers the members to ask while no member list is known
+     * @param localEndpoint the configured client URL of the local member
+     * @param executor needs one thread per member, so that a hung member does not delay the others
      */
     public ClusterProbe(
             EtcdConnections connections,
@@ -196,38 +192,36 @@ public final class ClusterProbe {
         this.bootstrapPeers = bootstrapPeers;
     }
 
-    /** From the next probe on, the agent belongs to the cluster of these members, whatever is recorded. Thread-safe. */
+    /** Switches to the given cluster at the next probe, replacing the cached one. Thread-safe. */
     public void moveTo(MemberList members) {
         pendingMove.set(Optional.of(members));
     }
 
-    /** Probes all members now, and always asks for the alarms. For decisions. */
+    /** Probes all members and reads the alarms. Use this for decisions. */
     public ClusterView observe() throws InterruptedException {
         return probe(true);
     }
 
     /**
-     * Probes all members now, but asks for the alarms only if the members' statuses do not exclude them. For display.
-     * etcd writes a log entry for every request for alarms, and an idle cluster should not have to do that every few
-     * seconds.
+     * Probes all members, but skips the alarms if the statuses show that there are none. Every alarm request appends a
+     * raft entry, which an idle cluster should not have to do every few seconds.
      */
     public ClusterView observeForDisplay() throws InterruptedException {
         return probe(false);
     }
 
     /**
-     * Probes all members now, with only one call to each as long as nothing is wrong. If all members report the same
-     * leader and term as in the last probe, a quorum has followed that leader ever since: a leader without a quorum
-     * steps down, and its followers then report no leader. This keeps the load on an idle cluster low.
+     * Probes all members with a single status call each, as long as the cluster is healthy. If all members report the
+     * same leader and term as in the last probe, the quorum has been intact since then, because a leader that loses its
+     * quorum steps down and its followers then report no leader.
      */
     public ClusterView observeRoutine() throws InterruptedException {
-        Optional<ClusterView> unchanged = lastView.isPresent() && lastView.get().isFullyHealthy()
-                ? refreshStatuses(lastView.get())
-                : Optional.empty();
+        Optional<ClusterView> unchanged =
+                lastView != null && lastView.isFullyHealthy() ? refreshStatuses(lastView) : Optional.empty();
         return unchanged.isPresent() ? unchanged.get() : observeForDisplay();
     }
 
-    /** The last view with new statuses; empty if a status is missing or shows a change. */
+    /** Returns the previous view with new statuses, or empty if a status is missing or has changed. */
     private Optional<ClusterView> refreshStatuses(ClusterView previous) throws InterruptedException {
         List<Callable<MemberStatus>> calls = previous.observations().stream()
                 .<Callable<MemberStatus>>map(observation -> () ->
@@ -243,11 +237,15 @@ public final class ClusterProbe {
                 }
                 refreshed.add(observation.withStatus(status));
             } catch (ExecutionException | CancellationException e) {
-                // The caller probes again at once, and that probe reports the reason.
+                // The caller falls back to a full probe, which reports the cause.
                 return Optional.empty();
             }
         }
-        return Optional.of(previous.withStatus(refreshed, time.nanos(), dataLoss.get()));
+        return Optional.of(previous.toBuilder()
+                .observations(refreshed)
+                .observedAtNanos(time.nanos())
+                .dataLoss(dataLoss.get())
+                .build());
     }
 
     private ClusterView probe(boolean withAlarms) throws InterruptedException {
@@ -258,22 +256,21 @@ public final class ClusterProbe {
         queryAll(Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())), responses, deadline);
         Optional<ClusterMismatch> mismatch =
                 localTarget.responseFrom(responses).status().flatMap(this::detectMismatch);
-        // A member of another cluster must not speak for ours, so only the fact that it answered is kept.
-        mismatch.ifPresent(clusterMismatch -> responses.put(
-                localTarget,
-                localTarget.noResponse(
-                        Optional.of("member " + clusterMismatch.member().hex() + " of another cluster ("
-                                + clusterMismatch.actualCluster().hex() + ") responds at the local endpoint"))));
+        if (mismatch.isPresent()) {
+            // Discard the response, because it describes a different cluster.
+            String reason = "member " + mismatch.get().member().hex() + " of another cluster ("
+                    + mismatch.get().actualCluster().hex() + ") responds at the local endpoint";
+            responses.put(localTarget, localTarget.noResponse(Optional.of(reason)));
+        }
         ProbeResponse localResponse = localTarget.responseFrom(responses);
         localResponse.status().map(MemberStatus::memberId).ifPresent(cache::updateLocalId);
 
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
         Optional<MemberList> list = bestList.isPresent() ? bestList : queryBootstrapPeers(deadline);
-        // The members may have changed since. Usually they have not, and then this asks nobody.
+        // Query any members that were added since the list was cached.
         queryAll(remoteTargets(list), responses, deadline);
 
-        boolean confirmed = list.filter(candidate -> isConfirmed(candidate, responses.values()))
-                .isPresent();
+        boolean confirmed = list.isPresent() && isConfirmed(list.get(), responses.values());
         if (list.isPresent() && (confirmed || cache.list().isEmpty())) {
             cache.updateList(list.get());
         }
@@ -285,17 +282,18 @@ public final class ClusterProbe {
                 ? readAlarms(observations, withAlarms, deadline)
                 : new AlarmsResult(List.of(), localResponse.statusFailure());
         probePorts(observations, responses, deadline);
-        ClusterView view = new ClusterView(
-                list,
-                confirmed ? Duration.ZERO : cache.listAge(),
-                cache.localId(),
-                List.copyOf(observations),
-                alarms.active(),
-                alarms.failure(),
-                time.nanos(),
-                mismatch,
-                dataLoss.get());
-        lastView = Optional.of(view);
+        ClusterView view = ClusterView.builder()
+                .members(list)
+                .listAge(confirmed ? Duration.ZERO : cache.listAge())
+                .localId(cache.localId())
+                .observations(List.copyOf(observations))
+                .alarms(alarms.active())
+                .alarmsFailure(alarms.failure())
+                .observedAtNanos(time.nanos())
+                .clusterMismatch(mismatch)
+                .dataLoss(dataLoss.get())
+                .build();
+        lastView = view;
         return view;
     }
 
@@ -308,8 +306,8 @@ public final class ClusterProbe {
     }
 
     /**
-     * Determines the liveness of the members that did not respond, in parallel, and updates their observations. An etcd
-     * that starts without a quorum listens, but serves no client.
+     * Updates the liveness of unresponsive members by probing their ports in parallel. An etcd that starts without a
+     * quorum listens on its ports but does not serve clients.
      */
     private void probePorts(
             List<MemberObservation> observations, Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
@@ -336,7 +334,7 @@ public final class ClusterProbe {
             try {
                 observations.set(
                         observations.indexOf(observation),
-                        observation.withStatus(results.get(i).get()));
+                        observation.withLiveness(results.get(i).get()));
             } catch (ExecutionException | CancellationException e) {
                 log.debug("Cannot probe the ports of {}", observation.member().label(), e);
             }
@@ -356,10 +354,9 @@ public final class ClusterProbe {
     }
 
     private boolean isLocal(Member member) {
-        return cache.localId().equals(Optional.of(member.id()));
+        return member.id().equals(cache.localId().orElse(null));
     }
 
-    /** All members except the local one, which is asked at the local endpoint. */
     private Stream<ProbeTarget> remoteTargets(Optional<MemberList> list) {
         return list.map(MemberList::members).orElse(List.of()).stream()
                 .filter(member -> !isLocal(member))
@@ -367,8 +364,8 @@ public final class ClusterProbe {
     }
 
     /**
-     * The best member list available. A list that a quorum confirmed comes first, then the local member's list, then
-     * the remembered one. The list of another member comes last, because that member may have been cut off for a long
+     * Returns the best available member list: one confirmed by a quorum, else the local member's, else the cached one.
+     * An unconfirmed list from a remote member comes last, because that member may have been partitioned for a long
      * time.
      */
     private Optional<MemberList> selectMemberList(ProbeResponse localResponse, Collection<ProbeResponse> responses) {
@@ -381,7 +378,7 @@ public final class ClusterProbe {
                 .findFirst();
     }
 
-    /** Whether there are confirmed lists, and all of them are equal to this one. */
+    /** Returns whether at least one list was confirmed and all confirmed lists equal the given one. */
     private static boolean isConfirmed(MemberList list, Collection<ProbeResponse> responses) {
         Set<MemberList> confirmed = responses.stream()
                 .map(ProbeResponse::confirmedList)
@@ -390,10 +387,7 @@ public final class ClusterProbe {
         return confirmed.equals(Set.of(list));
     }
 
-    /**
-     * Asks the members that etcd's settings name, because no member list is known. Their list also shows which member
-     * is this node's.
-     */
+    /** Fetches the member list from the bootstrap peers, and derives the local member ID from it. */
     private Optional<MemberList> queryBootstrapPeers(Deadline deadline) throws InterruptedException {
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         queryAll(
@@ -423,7 +417,7 @@ public final class ClusterProbe {
                         new ClusterMismatch(expectedId, status.memberId(), status.clusterId(), cache.file()));
     }
 
-    /** Asks all members that have not been asked yet, in parallel. */
+    /** Queries, in parallel, the targets that are not in {@code responses} yet. */
     private void queryAll(Stream<ProbeTarget> targets, Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
             throws InterruptedException {
         List<ProbeTarget> pending = targets.filter(target -> !responses.containsKey(target))
@@ -431,7 +425,7 @@ public final class ClusterProbe {
                 .toList();
         Optional<ClusterId> expectedCluster = cache.clusterId();
         List<Callable<ProbeResponse>> calls = pending.stream()
-                .<Callable<ProbeResponse>>map(target -> () -> queryAll(target, expectedCluster, deadline))
+                .<Callable<ProbeResponse>>map(target -> () -> query(target, expectedCluster, deadline))
                 .toList();
         List<Future<ProbeResponse>> futures =
                 executor.invokeAll(calls, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
@@ -447,20 +441,19 @@ public final class ClusterProbe {
         } catch (CancellationException e) {
             return target.noResponse(Optional.of("timed out"));
         } catch (ExecutionException e) {
-            // A failed call is part of the answer, so this is a defect. The answers of the other members still count.
-            log.error("Asking {} failed", target.endpoints(), e.getCause());
+            // Call failures are part of the response, so this is a bug. Keep the other members' responses.
+            log.error("Unexpected error while querying {}", target.endpoints(), e.getCause());
             return target.noResponse(Optional.of("internal error: " + e.getCause()));
         }
     }
 
     /**
-     * Tries one endpoint after the other until the member answers. Several members may advertise an address that means
-     * something else on this host, such as {@code localhost}, so an answer counts only if it comes from the expected
-     * member.
+     * Tries each endpoint until the expected member responds. Responses from other members are ignored, because members
+     * may advertise host-relative addresses such as {@code localhost}.
      *
-     * @param expectedCluster the cluster that an expected member must belong to; empty while none is recorded
+     * @param expectedCluster the cluster that the member must belong to, or empty if none is cached
      */
-    ProbeResponse queryAll(ProbeTarget target, Optional<ClusterId> expectedCluster, Deadline deadline) {
+    ProbeResponse query(ProbeTarget target, Optional<ClusterId> expectedCluster, Deadline deadline) {
         if (target.endpoints().isEmpty()) {
             return target.noResponse(Optional.empty());
         }
@@ -478,7 +471,7 @@ public final class ClusterProbe {
                     return queryDetails(connection, status, deadline);
                 }
                 failures.add(unexpectedMember.get() + " responds at " + endpoint);
-                if (expectedCluster.equals(Optional.of(status.clusterId()))) {
+                if (status.clusterId().equals(expectedCluster.orElse(null))) {
                     misdirected.add(endpoint);
                 }
             } catch (EtcdException e) {
@@ -489,12 +482,10 @@ public final class ClusterProbe {
         return target.noResponse(Optional.of(String.join("; ", failures)), tlsFailure, misdirected);
     }
 
-    /** Describes the member that answers instead of the expected one; empty if the expected one answers. */
+    /** Describes the responding member if it is not the expected one. */
     private static Optional<String> describeUnexpectedMember(
             MemberId expectedId, Optional<ClusterId> expectedCluster, MemberStatus status) {
-        if (expectedCluster
-                .filter(cluster -> !cluster.equals(status.clusterId()))
-                .isPresent()) {
+        if (expectedCluster.isPresent() && !expectedCluster.get().equals(status.clusterId())) {
             return Optional.of("member " + status.memberId().hex() + " of another cluster ("
                     + status.clusterId().hex() + ")");
         }
@@ -503,10 +494,7 @@ public final class ClusterProbe {
                 : Optional.of("member " + status.memberId().hex());
     }
 
-    /**
-     * Asks a member for everything except its status. The order matters: the list is certain only if a linearizable
-     * read comes between the status and the member list.
-     */
+    /** Performs a linearizable read and then fetches the member list. The list is confirmed only in this order. */
     private static ProbeResponse queryDetails(EtcdConnection connection, MemberStatus status, Deadline deadline) {
         Optional<String> readFailure = Optional.empty();
         // A learner rejects linearizable reads, but its member list is still useful.
@@ -519,11 +507,11 @@ public final class ClusterProbe {
         }
         Optional<MemberList> list = Optional.empty();
         try {
-            // etcd may have been restarted with other data between the two calls.
+            // etcd may have restarted with different data between the calls.
             list = Optional.of(connection.members(deadline.remainingAtMost(CALL_TIMEOUT)))
                     .filter(memberList -> memberList.clusterId().equals(status.clusterId()));
         } catch (EtcdException e) {
-            log.warn("{} returned its status, but no member list: {}", connection.endpoint(), e.getMessage());
+            log.warn("Cannot read the member list from {}: {}", connection.endpoint(), e.getMessage());
         }
         return new ProbeResponse(
                 Optional.of(connection.endpoint()),
@@ -536,9 +524,9 @@ public final class ClusterProbe {
     }
 
     /**
-     * Asks one healthy member after the other until one answers. Only a member with a quorum can.
+     * Reads the alarms from the first healthy voter that responds. Requires a quorum.
      *
-     * @param force asks even if the members' statuses exclude alarms
+     * @param force whether to read the alarms even if the statuses show that there are none
      */
     private AlarmsResult readAlarms(List<MemberObservation> observations, boolean force, Deadline deadline) {
         boolean noAlarmsPossible = observations.stream()
@@ -547,7 +535,7 @@ public final class ClusterProbe {
         if (noAlarmsPossible && !force) {
             return new AlarmsResult(List.of(), Optional.empty());
         }
-        String failure = "no healthy member could be asked";
+        String failure = "no healthy member is available";
         for (MemberObservation observation : observations) {
             if (deadline.isExpired()
                     || !observation.isHealthy()

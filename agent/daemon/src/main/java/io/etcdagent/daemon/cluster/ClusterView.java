@@ -18,23 +18,19 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * The cluster at one moment. All members were asked directly, in parallel.
+ * A snapshot of the cluster, obtained by querying all members directly.
  *
- * @param members the newest known member list; empty if there never was one. Once this agent has recorded the cluster
- *     that it belongs to, this is always a list of that cluster
- * @param listAge how long ago a quorum last confirmed the list. Zero if a quorum confirmed it during this check, or if
- *     all members have reported the same leader and term ever since it did
- * @param localId the local member's id; empty if that member has never answered. Never the id of a member of another
- *     cluster
- * @param observations one for each entry of the member list
- * @param alarms the active alarms; empty if {@code alarmsFailure} is set
- * @param alarmsFailure why the alarms could not be read
- * @param observedAtNanos when the members were asked, by {@link System#nanoTime}
- * @param clusterMismatch set if a member of another cluster answers at the local endpoint; this view has none of its answers
- * @param dataLoss the known losses of data
- * @param otherClusters the other clusters that serve clients where this one has, or had, its members
- * @param peerTlsFailures the other members with which this node's member, with its files as they are on disk, could
- *     not make a new peer connection
+ * @param members the latest known member list, which always belongs to the cached cluster once there is one
+ * @param listAge the time since a quorum last confirmed the list. Zero if it was confirmed during this probe, or if all
+ *     members have reported the same leader and term since the confirmation
+ * @param localId the ID of the local member, or empty if it has never responded. Never taken from a different cluster
+ * @param observations one observation per member
+ * @param alarms the active alarms, or empty if {@code alarmsFailure} is present
+ * @param alarmsFailure the error from reading the alarms
+ * @param observedAtNanos the time of the probe, from {@link System#nanoTime}
+ * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
+ * @param otherClusters other clusters that are live at the addresses of current or former members
+ * @param peerTlsFailures the peers to which the local member could not reconnect with the TLS files now on disk
  */
 public record ClusterView(
         Optional<MemberList> members,
@@ -49,36 +45,27 @@ public record ClusterView(
         List<OtherCluster> otherClusters,
         Map<Member, TlsFailure> peerTlsFailures) {
 
-    /** A view with nothing but the members' responses and the known losses. */
-    public ClusterView(
-            Optional<MemberList> members,
-            Duration listAge,
-            Optional<MemberId> localId,
-            List<MemberObservation> observations,
-            List<Alarm> alarms,
-            Optional<String> alarmsFailure,
-            long observedAtNanos,
-            Optional<ClusterMismatch> clusterMismatch,
-            DataLoss dataLoss) {
-        this(
-                members,
-                listAge,
-                localId,
-                observations,
-                alarms,
-                alarmsFailure,
-                observedAtNanos,
-                clusterMismatch,
-                dataLoss,
-                List.of(),
-                Map.of());
+    /** Returns a builder for a view that is initially empty. */
+    public static Builder builder() {
+        return new Builder();
     }
 
-    /**
-     * Another cluster with a quorum. It has the same ID as this one if it was forked with {@code --force-new-cluster}.
-     *
-     * @param endpoint where it serves clients
-     */
+    public Builder toBuilder() {
+        return builder()
+                .members(members)
+                .listAge(listAge)
+                .localId(localId)
+                .observations(observations)
+                .alarms(alarms)
+                .alarmsFailure(alarmsFailure)
+                .observedAtNanos(observedAtNanos)
+                .clusterMismatch(clusterMismatch)
+                .dataLoss(dataLoss)
+                .otherClusters(otherClusters)
+                .peerTlsFailures(peerTlsFailures);
+    }
+
+    /** Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID. */
     public record OtherCluster(URI endpoint, MemberList members) {
 
         public String describe() {
@@ -87,12 +74,11 @@ public record ClusterView(
     }
 
     /**
-     * Losses of data that had certainly reached the disks. They are known from earlier checks and from etcd's own log,
-     * never from the current answers alone: a member that has caught up answers like any other.
+     * Lost data that was known to be durable. It is detected from earlier checks and etcd's log, because a member that
+     * has caught up responds like any other.
      *
-     * @param members the members whose disks went back in time, each with the evidence, in words that follow the
-     *     member's label
-     * @param cluster says in a sentence that the cluster has lost acknowledged writes; empty if it has not
+     * @param members a description of each rollback, as a sentence that names the member and has no final period
+     * @param cluster a description of the acknowledged writes that the cluster has lost, if any
      */
     public record DataLoss(Map<MemberId, String> members, Optional<String> cluster) {
 
@@ -100,15 +86,14 @@ public record ClusterView(
     }
 
     /**
-     * What one member answered to direct requests.
+     * The result of querying one member.
      *
-     * @param endpoint the client URL that answered, or the first one if none did; empty if the member has none
-     * @param status the member's status; empty if it did not answer
-     * @param readFailure why a linearizable read through this member failed. Empty if the read succeeded, or if none
-     *     was tried: a learner serves none, and an unstarted member has no endpoint
-     * @param statusFailure why there is no status; empty if there is one, or if the member has no endpoint
-     * @param liveness whether a process runs at the member's addresses
-     * @param tlsFailure set if there is no status because the TLS handshake failed
+     * @param endpoint the client URL that responded, else the first one, or empty if the member has none
+     * @param status the member's status, or empty if it did not respond
+     * @param readFailure the error from the linearizable read. Empty if the read succeeded or was skipped, as it is for
+     *     learners and unstarted members
+     * @param statusFailure the error from the status call. Empty if it succeeded or the member has no endpoint
+     * @param tlsFailure present if the status call failed in the TLS handshake
      */
     public record MemberObservation(
             Member member,
@@ -119,7 +104,7 @@ public record ClusterView(
             Liveness liveness,
             Optional<TlsFailure> tlsFailure) {
 
-        /** An observation in which the status is the only evidence of liveness. */
+        /** Creates an observation whose liveness is derived from the status alone. */
         public MemberObservation(
                 Member member,
                 Optional<URI> endpoint,
@@ -136,78 +121,52 @@ public record ClusterView(
                     Optional.empty());
         }
 
-        /** Whether the member works: it has joined and answers, and a voter also serves linearizable reads. */
+        /** Returns whether the member has joined, responds and, if it is a voter, serves linearizable reads. */
         public boolean isHealthy() {
             return member.isStarted() && status.isPresent() && readFailure.isEmpty();
         }
 
-        /** Whether the member reports that it is the leader. */
         public boolean isLeader() {
-            return status.filter(MemberStatus::isLeader).isPresent();
+            return status.isPresent() && status.get().isLeader();
         }
 
         MemberObservation withStatus(MemberStatus newStatus) {
             return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
         }
 
-        MemberObservation withStatus(Liveness newLiveness) {
+        MemberObservation withLiveness(Liveness newLiveness) {
             return new MemberObservation(member, endpoint, status, readFailure, statusFailure, newLiveness, tlsFailure);
         }
     }
 
     /**
-     * A member of another cluster than the recorded one answers at the local endpoint: etcd was started with other
-     * data, or the endpoint leads elsewhere. The agent reports this, and never treats that member as this node's.
+     * The local endpoint is served by a member of a different cluster, because etcd was started with different data or
+     * the endpoint is misconfigured. The agent never treats that member as the local member.
      *
-     * @param expectedCluster the cluster that this agent belongs to
-     * @param member the member that answers instead
-     * @param actualCluster the cluster of that member
-     * @param cacheFile the file that names the recorded cluster
+     * @param cacheFile the file that records the expected cluster
      */
     public record ClusterMismatch(ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile) {
 
         public String describe() {
             return "The local endpoint is served by member " + member.hex() + " of cluster " + actualCluster.hex()
-                    + ", but this agent belongs to cluster " + expectedCluster.hex() + ", according to " + cacheFile
-                    + ".";
+                    + ", but this agent belongs to cluster " + expectedCluster.hex() + " (recorded in " + cacheFile
+                    + ").";
         }
 
-        /** What to do, both after an accident and if the cluster was recreated on purpose. */
+        /** Returns the remedy for each possible cause. */
         public String remedy(String unit) {
-            return "If the whole cluster was restored or recreated: " + RollbackDetector.ACCEPT_COMMAND
-                    + ". If only this host"
-                    + " was: " + OtherClusters.rejoinCommand(unit)
-                    + ". If the agent's endpoint is wrong: etcd-agent --check-config";
+            return "If the whole cluster was restored or recreated, run: " + RollbackDetector.ACCEPT_COMMAND
+                    + ". If only this host was restored, run: " + OtherClusters.rejoinCommand(unit)
+                    + ". To check the agent's endpoint, run: etcd-agent --check-config";
         }
     }
 
-    /** A view without losses of data, and without another cluster at the local endpoint. */
-    public ClusterView(
-            Optional<MemberList> members,
-            Duration listAge,
-            Optional<MemberId> localId,
-            List<MemberObservation> observations,
-            List<Alarm> alarms,
-            Optional<String> alarmsFailure,
-            long observedAtNanos) {
-        this(
-                members,
-                listAge,
-                localId,
-                observations,
-                alarms,
-                alarmsFailure,
-                observedAtNanos,
-                Optional.empty(),
-                DataLoss.NONE);
-    }
-
-    /** All statuses that were returned, even if another member answered in place of the expected one. */
+    /** Returns all statuses, including those from an unexpected member. */
     public Stream<MemberStatus> statuses() {
         return observations.stream().flatMap(observation -> observation.status().stream());
     }
 
-    /** The status of each member, without those that another member returned in its place. */
+    /** Returns the status of each member, omitting statuses from an unexpected member. */
     public Map<Member, MemberStatus> statusByMember() {
         Map<Member, MemberStatus> statuses = new LinkedHashMap<>();
         for (MemberObservation observation : observations) {
@@ -220,12 +179,12 @@ public record ClusterView(
         return statuses;
     }
 
-    /** The highest commit index of all members that answered; 0 if none did. */
+    /** Returns the highest commit index reported by any member, or 0 if none responded. */
     public long maxCommitIndex() {
         return statuses().mapToLong(MemberStatus::raftIndex).max().orElse(0);
     }
 
-    /** The commit index of the leader; empty if no member reports that it is the leader. */
+    /** Returns the leader's commit index, or empty if no member reports itself as leader. */
     public Optional<Long> leaderCommitIndex() {
         return statuses()
                 .filter(MemberStatus::isLeader)
@@ -233,75 +192,43 @@ public record ClusterView(
                 .max(Long::compare);
     }
 
-    /** The members whose disks went back in time, each with the evidence, in words that follow its label. */
+    /** Returns the rolled-back members. See {@link DataLoss#members}. */
     public Map<MemberId, String> rolledBack() {
         return dataLoss.members();
     }
 
-    ClusterView withStatus(List<MemberObservation> newObservations, long at, DataLoss lossNow) {
-        return new ClusterView(
-                members,
-                listAge,
-                localId,
-                newObservations,
-                alarms,
-                alarmsFailure,
-                at,
-                clusterMismatch,
-                lossNow,
-                otherClusters,
-                peerTlsFailures);
-    }
-
     public ClusterView withOtherClusters(List<OtherCluster> others) {
-        return new ClusterView(
-                members,
-                listAge,
-                localId,
-                observations,
-                alarms,
-                alarmsFailure,
-                observedAtNanos,
-                clusterMismatch,
-                dataLoss,
-                others,
-                peerTlsFailures);
+        return toBuilder().otherClusters(others).build();
     }
 
-    /** The same view after new connections were tried. */
+    /** Returns a copy with the results of {@link NewConnectionProbe}. */
     public ClusterView withNewConnections(
             List<MemberObservation> newObservations, Map<Member, TlsFailure> peerFailures) {
-        return new ClusterView(
-                members,
-                listAge,
-                localId,
-                newObservations,
-                alarms,
-                alarmsFailure,
-                observedAtNanos,
-                clusterMismatch,
-                dataLoss,
-                otherClusters,
-                peerFailures);
+        return toBuilder()
+                .observations(newObservations)
+                .peerTlsFailures(peerFailures)
+                .build();
     }
 
-    /** Whether at least two clusters accept writes. */
+    /** Returns whether at least two clusters accept writes. */
     public boolean isSplit() {
         long others =
                 otherClusters.stream().map(OtherCluster::members).distinct().count();
         return others + (servingVoters().isEmpty() ? 0 : 1) > 1;
     }
 
-    /** The cluster that answers at the local endpoint in place of the recorded one, if it is the only live cluster. */
+    /** Returns the mismatched cluster at the local endpoint, if it is the only live cluster. */
     public Optional<OtherCluster> replacement() {
-        return clusterMismatch
-                .filter(any -> !isSplit())
-                .flatMap(mismatch -> otherClusters.stream()
-                        .filter(other -> other.members().clusterId().equals(mismatch.actualCluster()))
-                        .findFirst());
+        if (clusterMismatch.isEmpty() || isSplit()) {
+            return Optional.empty();
+        }
+        ClusterId actualCluster = clusterMismatch.get().actualCluster();
+        return otherClusters.stream()
+                .filter(other -> other.members().clusterId().equals(actualCluster))
+                .findFirst();
     }
 
-    /** The members whose client port fails the TLS handshake, in the order of the member list. */
+    /** Returns the members whose client port fails the TLS handshake, in member list order. */
     public Map<Member, TlsFailure> clientTlsFailures() {
         Map<Member, TlsFailure> failures = new LinkedHashMap<>();
         for (MemberObservation observation : observations) {
@@ -311,16 +238,16 @@ public record ClusterView(
     }
 
     /**
-     * Whether failed TLS handshakes hide enough voters for a quorum. Their established connections may well keep one.
+     * Returns whether a majority of the voters fail the TLS handshake. They may still have a quorum over their
+     * established connections.
      */
     public boolean isQuorumHiddenByTls() {
         long hidden = clientTlsFailures().keySet().stream()
                 .filter(member -> !member.learner())
                 .count();
-        return members.filter(list -> hidden >= list.quorum()).isPresent();
+        return members.isPresent() && hidden >= members.get().quorum();
     }
 
-    /** Whether nothing is wrong with this cluster. */
     boolean isFullyHealthy() {
         return members.isPresent()
                 && !isListStale()
@@ -332,17 +259,16 @@ public record ClusterView(
     }
 
     /**
-     * Where to read and write the cluster's keys, best first: the other healthy voters, then the other voters. The
-     * local member comes last, because this agent may be about to stop it. Learners are left out, because they reject
-     * the requests that the lock and the record need.
+     * Returns the endpoints for accessing the agents' keys, in order of preference: healthy remote voters, other remote
+     * voters, and finally the local member, which this agent may be about to stop. Learners are omitted because they
+     * reject the requests that the lock and the disruption record need.
      *
-     * @return each endpoint once; the local one is always among them
+     * @return distinct endpoints, always including the local one
      */
     public List<URI> endpointsOthersFirst(URI localEndpoint) {
         return Stream.concat(
                         observations.stream()
-                                .filter(observation -> !localId.equals(
-                                        Optional.of(observation.member().id())))
+                                .filter(observation -> !isLocal(observation.member()))
                                 .filter(observation -> !observation.member().learner())
                                 .sorted(Comparator.comparing(observation -> !observation.isHealthy()))
                                 .map(MemberObservation::endpoint)
@@ -352,26 +278,27 @@ public record ClusterView(
                 .toList();
     }
 
-    /**
-     * Whether no quorum confirms the member list now: it is a remembered list, or comes from a member without a quorum.
-     */
+    boolean isLocal(Member member) {
+        return member.id().equals(localId.orElse(null));
+    }
+
+    /** Returns whether the member list is unconfirmed: it is cached, or comes from a member without a quorum. */
     public boolean isListStale() {
         return !listAge.isZero();
     }
 
-    /** The voters that serve linearizable reads. Each of them proves that there is a quorum. */
+    /** Returns the voters that serve linearizable reads. Any one of them proves that there is a quorum. */
     public List<Member> servingVoters() {
         return members.map(MemberList::voters).orElse(List.of()).stream()
                 .filter(this::isServing)
                 .toList();
     }
 
-    /** The local member's entry in the member list; empty if either is unknown, or if there is no such entry. */
+    /** Returns the local member, or empty if it is unknown or not on the member list. */
     public Optional<Member> localMember() {
         return localId.flatMap(this::find);
     }
 
-    /** A member's entry in the member list. */
     public Optional<Member> find(MemberId id) {
         return members.flatMap(list -> list.find(id));
     }
@@ -382,17 +309,17 @@ public record ClusterView(
                 .findFirst();
     }
 
-    /** Whether a process runs at the member's addresses; unknown for a member that was not probed. */
+    /** Returns the member's liveness, which is unknown if the member was not probed. */
     public Liveness liveness(Member member) {
         return observation(member.id()).map(MemberObservation::liveness).orElse(Liveness.UNKNOWN);
     }
 
-    /** The status that was returned at that member's endpoint, if any. */
+    /** Returns the status received from the member's endpoint. */
     public Optional<MemberStatus> status(MemberId id) {
         return observation(id).flatMap(MemberObservation::status);
     }
 
-    /** The member's name and id; only the id if the member is not on the list. */
+    /** Returns the member's name and ID, or just the ID if it is not on the member list. */
     public String label(MemberId id) {
         return find(id).map(Member::label).orElse(id.hex());
     }
@@ -462,5 +389,92 @@ public record ClusterView(
                     + observation.readFailure().orElse("not joined yet"));
         }
         return Optional.empty();
+    }
+    /** Builds a {@link ClusterView}. */
+    public static final class Builder {
+
+        private Optional<MemberList> members = Optional.empty();
+        private Duration listAge = Duration.ZERO;
+        private Optional<MemberId> localId = Optional.empty();
+        private List<MemberObservation> observations = List.of();
+        private List<Alarm> alarms = List.of();
+        private Optional<String> alarmsFailure = Optional.empty();
+        private long observedAtNanos;
+        private Optional<ClusterMismatch> clusterMismatch = Optional.empty();
+        private DataLoss dataLoss = DataLoss.NONE;
+        private List<OtherCluster> otherClusters = List.of();
+        private Map<Member, TlsFailure> peerTlsFailures = Map.of();
+
+        private Builder() {}
+
+        public Builder members(Optional<MemberList> members) {
+            this.members = members;
+            return this;
+        }
+
+        public Builder listAge(Duration listAge) {
+            this.listAge = listAge;
+            return this;
+        }
+
+        public Builder localId(Optional<MemberId> localId) {
+            this.localId = localId;
+            return this;
+        }
+
+        public Builder observations(List<MemberObservation> observations) {
+            this.observations = observations;
+            return this;
+        }
+
+        public Builder alarms(List<Alarm> alarms) {
+            this.alarms = alarms;
+            return this;
+        }
+
+        public Builder alarmsFailure(Optional<String> alarmsFailure) {
+            this.alarmsFailure = alarmsFailure;
+            return this;
+        }
+
+        public Builder observedAtNanos(long observedAtNanos) {
+            this.observedAtNanos = observedAtNanos;
+            return this;
+        }
+
+        public Builder clusterMismatch(Optional<ClusterMismatch> clusterMismatch) {
+            this.clusterMismatch = clusterMismatch;
+            return this;
+        }
+
+        public Builder dataLoss(DataLoss dataLoss) {
+            this.dataLoss = dataLoss;
+            return this;
+        }
+
+        public Builder otherClusters(List<OtherCluster> otherClusters) {
+            this.otherClusters = otherClusters;
+            return this;
+        }
+
+        public Builder peerTlsFailures(Map<Member, TlsFailure> peerTlsFailures) {
+            this.peerTlsFailures = peerTlsFailures;
+            return this;
+        }
+
+        public ClusterView build() {
+            return new ClusterView(
+                    members,
+                    listAge,
+                    localId,
+                    observations,
+                    alarms,
+                    alarmsFailure,
+                    observedAtNanos,
+                    clusterMismatch,
+                    dataLoss,
+                    otherClusters,
+                    peerTlsFailures);
+        }
     }
 }

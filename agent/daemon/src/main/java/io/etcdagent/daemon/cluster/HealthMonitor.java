@@ -1,6 +1,9 @@
 package io.etcdagent.daemon.cluster;
 
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.etcd.Alarm;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -9,39 +12,42 @@ import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Checks the unit and the cluster every few seconds, on its own thread, and keeps the latest result. A caller that
- * needs the current state wakes that thread and waits for the next check. All callers that wait share this check.
+ * Checks the unit and the cluster periodically on a dedicated thread and caches the latest result. Callers that need
+ * current data wake the thread and share the next check.
  *
- * <p>Each check asks the unit first and then the cluster, so that the cluster's answers are from the run of etcd that
- * the unit reported, or from a newer one. There are three kinds of checks, see {@link Purpose}. A check for a decision
- * asks for everything. A check for display does not ask systemd again while etcd's process lives. A routine check does
- * as little as possible while nothing changes, because every node runs one every few seconds.
+ * <p>Each check queries the unit before the cluster, so the members' responses are never from an older etcd invocation
+ * than the one the unit reported. The cost of a check depends on its {@link Purpose}.
  */
 public final class HealthMonitor implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(HealthMonitor.class);
 
     /**
-     * After this many intervals, a routine check asks the members for everything even if hardly anything is written. If
-     * more is written, every routine check does so: these full checks detect a disk that went back in time.
+     * The number of intervals between full checks on a nearly idle cluster. On a busy cluster every check is a full
+     * check, because rollback detection depends on them.
      */
     private static final int INTERVALS_PER_FULL_CHECK = 6;
 
-    /** Longer than two checks take: the one under way, and the next one. */
+    /** Long enough for the check in progress and the next one. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(35);
 
-    /** There was no fresh check; the message says why. */
+    /** Thrown when no fresh check is available. */
     public static final class HealthCheckException extends Exception {
 
         private static final long serialVersionUID = 1;
@@ -51,45 +57,61 @@ public final class HealthMonitor implements AutoCloseable {
         }
     }
 
-    /** Adds to a check what the members' own responses do not show. Called only on the monitor's thread. */
+    /** Adds further findings to the result of a probe. Called only on the monitor thread. */
     @FunctionalInterface
     public interface FollowUp {
 
         /**
-         * Returns the view with the findings of this step added.
+         * Returns the view with the additional findings.
          *
-         * @param onDemand whether a caller waits for this check
+         * @param onDemand whether a caller is waiting for this check
          */
         ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException;
     }
 
-    /** What a check is for. If several purposes apply, the last one counts. */
+    /** The purpose of a check, in ascending priority. */
     private enum Purpose {
-        /** No caller asked for the check. */
+        /** No caller is waiting. Makes as few calls as possible, because every node runs one every few seconds. */
         ROUTINE,
-        /** A caller shows the result. */
+        /** The result is only displayed. Does not query systemd while the etcd process is alive. */
         DISPLAY,
-        /** A caller bases a decision on the result, as a gate does. */
+        /** The result feeds a decision, such as a gate. Queries everything. */
         DECISION
     }
 
     /**
-     * The last answer about the unit, or why there was none.
+     * The result of reading the unit's state.
      *
-     * @param process the main process of the unit at that time
+     * @param process the unit's main process at that time
      */
     private record UnitStatus(
             Optional<UnitState> state, Optional<UnitException> failure, Optional<ProcessHandle> process) {
 
-        /** Whether the answer still holds because the same process runs, which saves a call of systemctl. */
+        /** Returns whether the same process is still running, which saves a call to systemctl. */
         boolean isCurrent() {
-            return state.filter(UnitState::isActive).isPresent()
-                    && process.filter(ProcessHandle::isAlive).isPresent();
+            return state.isPresent()
+                    && state.get().isActive()
+                    && process.isPresent()
+                    && process.get().isAlive();
         }
     }
 
-    /** A caller that waits for the end of a check. */
     private record Waiter(Purpose purpose, Time.Signal checkFinished) {}
+    /** The parts of the cluster's health whose changes are logged. Excludes the messages, which contain ages. */
+    private record HealthSummary(
+            Verdict verdict, int reasonCount, Map<MemberId, MemberVerdict> unhealthyMembers, List<Alarm> alarms) {
+
+        static HealthSummary of(ClusterHealth health, ClusterView view) {
+            Map<MemberId, MemberVerdict> unhealthyMembers = new HashMap<>();
+            for (MemberObservation observation : view.observations()) {
+                MemberVerdict verdict = HealthReporter.verdict(observation, view);
+                if (verdict != MemberVerdict.HEALTHY) {
+                    unhealthyMembers.put(observation.member().id(), verdict);
+                }
+            }
+            return new HealthSummary(health.verdict(), health.reasons().size(), unhealthyMembers, view.alarms());
+        }
+    }
 
     private final ClusterProbe probe;
     private final EtcdUnit unit;
@@ -99,7 +121,7 @@ public final class HealthMonitor implements AutoCloseable {
     private final Time time;
     private final Loop loop;
 
-    // Guarded by this object. A result is as old as the start of its check, so checks are numbered when they start.
+    // Guarded by this. Checks are numbered when they start, because a result is only as fresh as its start.
     private long lastStarted;
     private long lastSucceeded;
     private long lastFailed;
@@ -110,16 +132,14 @@ public final class HealthMonitor implements AutoCloseable {
     private volatile HealthObservation latest;
     private volatile HealthObservation latestFull;
 
-    // Used only by the monitor's thread.
-    private Optional<UnitStatus> lastUnitStatus = Optional.empty();
-    private Optional<ClusterHealth> lastLogged = Optional.empty();
+    // Confined to the monitor thread.
+    private @Nullable UnitStatus lastUnitStatus;
+    private @Nullable HealthSummary lastLogged;
 
     /**
-     * Checks nothing before {@link #start}.
+     * Creates a monitor. After {@link #start}, only the monitor thread may use {@code probe} and {@code history}.
      *
-     * @param probe used only by this monitor's thread
-     * @param history used only by this monitor's thread once it has started
-     * @param interval between the end of one check and the start of the next
+     * @param interval the delay between the end of one check and the start of the next
      */
     public HealthMonitor(
             ClusterProbe probe,
@@ -135,58 +155,50 @@ public final class HealthMonitor implements AutoCloseable {
         this.interval = interval;
         this.time = time;
         this.loop = new Loop("health", this::runCheck, time);
-        this.latest = unknown("this agent has just started and has not checked yet");
+        this.latest = unknown("the first health check has not completed yet");
         this.latestFull = latest;
     }
 
-    /**
-     * Starts the periodic checks.
-     *
-     * @param checkFollowUps applied to each check, in this order
-     */
+    /** Starts the periodic checks, applying the follow-ups to each in the given order. */
     public void start(FollowUp... checkFollowUps) {
         followUps = List.of(checkFollowUps);
         loop.start();
     }
 
-    /** The result of the last check, however old it is. */
+    /** Returns the result of the last check, regardless of its age. */
     public HealthObservation latest() {
         return latest;
     }
 
-    /** The result of the last full check. Other checks may have asked the members only for their statuses. */
+    /** Returns the result of the last full check. Routine checks may have queried only the members' statuses. */
     public HealthObservation latestFull() {
         return latestFull;
     }
 
-    /** Whether a check has succeeded yet. Before that, {@link #latest} only says that nothing is known. */
+    /** Returns whether any check has succeeded. Until then, {@link #latest} returns an empty observation. */
     public synchronized boolean hasChecked() {
         return lastSucceeded > 0;
     }
 
     /**
-     * Waits for a check that starts after this call, so that nothing in the result is older than the call. For
-     * decisions.
+     * Waits for a check that starts after this call and returns its result. Use this for decisions.
      *
-     * @throws HealthCheckException if no check ends within the deadline, or if it fails
+     * @throws HealthCheckException if the check fails or times out
      */
     public HealthObservation refresh(Duration timeout) throws HealthCheckException, InterruptedException {
         return awaitNext(Purpose.DECISION, timeout);
     }
 
     /**
-     * Like {@link #refresh}, but with a check that asks for less. For display, not for decisions.
+     * Like {@link #refresh}, but with a cheaper check that must not be used for decisions.
      *
-     * @throws HealthCheckException if no check ends within the deadline, or if it fails
+     * @throws HealthCheckException if the check fails or times out
      */
     public HealthObservation refreshForDisplay(Duration timeout) throws HealthCheckException, InterruptedException {
         return awaitNext(Purpose.DISPLAY, timeout);
     }
 
-    /**
-     * Like {@link #refresh}, but returns an empty result if there is no fresh check. With an empty result, no gate is
-     * open.
-     */
+    /** Like {@link #refresh}, but on failure returns an empty observation, which fails every gate. */
     public HealthObservation refreshOrUnknown() {
         try {
             return refresh(REFRESH_TIMEOUT);
@@ -195,7 +207,7 @@ public final class HealthMonitor implements AutoCloseable {
             return unknown(String.valueOf(e.getMessage()));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return unknown("this agent is shutting down");
+            return unknown("the agent is shutting down");
         }
     }
 
@@ -216,8 +228,7 @@ public final class HealthMonitor implements AutoCloseable {
             loop.wake();
             while (!hasSucceeded(sequence)) {
                 if (deadline.isExpired()) {
-                    throw new HealthCheckException(
-                            "The health check gave no result within " + timeout.toMillis() + " ms.");
+                    throw new HealthCheckException("The health check timed out after " + timeout.toMillis() + " ms.");
                 }
                 waiter.checkFinished().await(deadline.remaining());
             }
@@ -229,22 +240,22 @@ public final class HealthMonitor implements AutoCloseable {
         }
     }
 
-    /** Whether the check with that number, or a later one, has succeeded. */
+    /** Returns whether the check with the given sequence number, or a later one, has succeeded. */
     private synchronized boolean hasSucceeded(long sequence) throws HealthCheckException {
         if (lastSucceeded >= sequence) {
             return true;
         }
         if (closed) {
-            throw new HealthCheckException("The agent is shutting down and no longer checks its health.");
+            throw new HealthCheckException("The agent is shutting down.");
         }
         if (lastFailed >= sequence) {
             throw new HealthCheckException(
-                    "The health check failed with an internal error; see: journalctl -u etcd-agent -n 50");
+                    "The health check failed with an internal error. See: journalctl -u etcd-agent -n 50");
         }
         return false;
     }
 
-    /** The verdicts based on the last check, its present age, and the other reasons. */
+    /** Returns the health report for the last check. */
     public HealthReport report(AdditionalReasons additionalReasons) {
         HealthObservation observation = latest;
         return reporter.report(observation, age(observation), additionalReasons);
@@ -255,17 +266,16 @@ public final class HealthMonitor implements AutoCloseable {
         return reporter.members(observation, age(observation));
     }
 
-    /** How long ago that check was. */
     public Duration age(HealthObservation observation) {
         return Duration.ofNanos(Math.max(0, time.nanos() - observation.cluster().observedAtNanos()));
     }
 
-    /** How long ago a check last started. If it is more than the interval plus a check, the thread is stuck. */
+    /** Returns the time since the last check started. */
     public Duration timeSinceProgress() {
         return loop.timeSinceProgress();
     }
 
-    /** Stops checking. A check under way is abandoned, and callers that wait for one get an exception. */
+    /** Stops the monitor. A check in progress is abandoned, and waiting callers get an exception. */
     @Override
     public void close() {
         updateAndNotify(() -> closed = true);
@@ -294,7 +304,7 @@ public final class HealthMonitor implements AutoCloseable {
                 .orElse(Purpose.ROUTINE);
     }
 
-    /** Makes the change, and then wakes all callers that wait for a check, so that they see it. */
+    /** Applies the update under the lock and then wakes all waiters. */
     private void updateAndNotify(Runnable update) {
         List<Waiter> snapshot;
         synchronized (this) {
@@ -307,9 +317,9 @@ public final class HealthMonitor implements AutoCloseable {
     private HealthObservation observe(Purpose purpose) throws InterruptedException {
         boolean forDecision = purpose == Purpose.DECISION;
         boolean full = purpose != Purpose.ROUTINE || isFullCheckDue();
-        boolean queryUnit =
-                forDecision || lastUnitStatus.filter(UnitStatus::isCurrent).isEmpty();
-        UnitStatus unitStatus = queryUnit ? readUnitStatus() : lastUnitStatus.orElseThrow();
+        UnitStatus cached = forDecision ? null : lastUnitStatus;
+        boolean queryUnit = cached == null || !cached.isCurrent();
+        UnitStatus unitStatus = queryUnit ? readUnitStatus() : Objects.requireNonNull(cached);
         ClusterView view = forDecision ? probe.observe() : full ? probe.observeForDisplay() : probe.observeRoutine();
         for (FollowUp followUp : followUps) {
             view = followUp.apply(view, purpose != Purpose.ROUTINE);
@@ -319,7 +329,7 @@ public final class HealthMonitor implements AutoCloseable {
             latestFull = observation;
         }
         boolean localResponded = view.localId().flatMap(view::status).isPresent();
-        // etcd does not answer. Its process may still live but be about to end, and systemd knows that.
+        // If etcd did not respond, its process may be shutting down, which only systemd knows.
         return queryUnit || localResponded ? observation : toObservation(readUnitStatus(), view);
     }
 
@@ -340,35 +350,28 @@ public final class HealthMonitor implements AutoCloseable {
         } catch (UnitException e) {
             unitStatus = new UnitStatus(Optional.empty(), Optional.of(e), Optional.empty());
         }
-        lastUnitStatus = Optional.of(unitStatus);
+        lastUnitStatus = unitStatus;
         return unitStatus;
     }
 
     private HealthObservation toObservation(UnitStatus unitStatus, ClusterView cluster) {
         unitStatus.state().ifPresent(history::update);
-        logVerdict(reporter.cluster(cluster, AdditionalReasons.NONE));
+        logIfChanged(cluster);
         return new HealthObservation(
                 cluster, unitStatus.state(), unitStatus.failure(), time.now(), history.externalChange());
     }
 
-    /** Logs the cluster's verdict when it or its reasons have changed. */
-    private void logVerdict(ClusterHealth now) {
-        if (lastLogged
-                .filter(before ->
-                        before.verdict() == now.verdict() && words(before).equals(words(now)))
-                .isPresent()) {
+    private void logIfChanged(ClusterView view) {
+        ClusterHealth health = reporter.cluster(view, AdditionalReasons.NONE);
+        HealthSummary summary = HealthSummary.of(health, view);
+        if (summary.equals(lastLogged)) {
             return;
         }
-        lastLogged = Optional.of(now);
-        if (now.verdict() == Verdict.HEALTHY) {
-            log.info("the cluster is healthy");
+        lastLogged = summary;
+        if (health.verdict() == Verdict.HEALTHY) {
+            log.info("The cluster is healthy");
         } else {
-            log.warn("the cluster is {}: {}", now.verdict().wireName(), String.join(" ", now.reasons()));
+            log.warn("The cluster is {}: {}", health.verdict().wireName(), String.join(" ", health.reasons()));
         }
-    }
-
-    /** The reasons without their numbers. Ages and counts change at every check, which is not worth a log line. */
-    private static String words(ClusterHealth health) {
-        return String.join(" ", health.reasons()).replaceAll("\\b[0-9]+\\b", "#");
     }
 }

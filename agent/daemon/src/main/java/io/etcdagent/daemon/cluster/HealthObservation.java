@@ -3,18 +3,16 @@ package io.etcdagent.daemon.cluster;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.HealthReport.ExternalChange;
-import java.time.Duration;
 import java.time.Instant;
-import java.util.List;
 import java.util.Optional;
 
 /**
- * The result of one check of the cluster and of the local unit.
+ * The result of one check of the cluster and the local unit.
  *
- * @param unit the unit's state; empty if it could not be read
- * @param unitFailure why the unit's state could not be read
- * @param observedAt when the check ended, by the wall clock, for people to read
- * @param externalChange the newest change of the unit that this agent did not make, for as long as it is worth showing
+ * @param unit the unit's state, or empty if it could not be read
+ * @param unitFailure the error from reading the unit's state
+ * @param observedAt the wall-clock time at which the check finished, for display only
+ * @param externalChange the latest recent stop or restart of etcd that this agent did not cause
  */
 public record HealthObservation(
         ClusterView cluster,
@@ -23,23 +21,19 @@ public record HealthObservation(
         Instant observedAt,
         Optional<ExternalChange> externalChange) {
 
-    /** An observation without a foreign change. */
+    /** Creates an observation without an external change. */
     public HealthObservation(
             ClusterView cluster, Optional<UnitState> unit, Optional<UnitException> unitFailure, Instant observedAt) {
         this(cluster, unit, unitFailure, observedAt, Optional.empty());
     }
 
-    /** An observation that contains nothing, with the reason for that. */
+    /** Returns an empty observation that reports the given reason. */
     static HealthObservation unknown(Instant observedAt, long observedAtNanos, String reason) {
         return new HealthObservation(
-                new ClusterView(
-                        Optional.empty(),
-                        Duration.ZERO,
-                        Optional.empty(),
-                        List.of(),
-                        List.of(),
-                        Optional.of(reason),
-                        observedAtNanos),
+                ClusterView.builder()
+                        .alarmsFailure(Optional.of(reason))
+                        .observedAtNanos(observedAtNanos)
+                        .build(),
                 Optional.empty(),
                 Optional.of(new UnitException(reason)),
                 observedAt);

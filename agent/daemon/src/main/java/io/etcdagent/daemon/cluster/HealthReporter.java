@@ -30,9 +30,9 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Decides the verdicts on the cluster, its members and this node, with the reasons for each verdict that is not
- * healthy, the worst first. It makes no requests. No other class decides or changes a verdict: what other classes know in addition comes
- * in as {@link AdditionalReasons}.
+ * Derives the verdicts for the cluster, its members and this node from an observation, with the reasons ordered by
+ * severity. Makes no requests. All verdicts are decided here, and other components contribute through {@link
+ * AdditionalReasons}.
  */
 public final class HealthReporter {
 
@@ -40,11 +40,11 @@ public final class HealthReporter {
     private final Duration staleAfter;
 
     /**
-     * Reasons that no check of the members and the unit shows, each in a sentence. With any of them, the cluster or the
-     * node is at best degraded.
+     * Problems found outside the health check, as complete sentences. Any of them makes the cluster or node at least
+     * degraded.
      *
-     * @param cluster says that a member is, or may be, down on purpose
-     * @param node what is wrong on this node, for example in its settings and files, with what to do
+     * @param cluster reports that a member is or may be down for maintenance
+     * @param node local problems, such as invalid configuration, with their remedies
      */
     public record AdditionalReasons(Optional<String> cluster, List<String> node) {
 
@@ -52,20 +52,16 @@ public final class HealthReporter {
     }
 
     /**
-     * Creates a reporter for one node.
+     * Creates a reporter.
      *
-     * @param staleAfter how old a check may be before the node counts as degraded because of that
+     * @param staleAfter the age of an observation beyond which the node is degraded
      */
     public HealthReporter(NodeIdentity node, Duration staleAfter) {
         this.node = node;
         this.staleAfter = staleAfter;
     }
 
-    /**
-     * The answer to {@code health}, without the parts that do not affect the verdicts.
-     *
-     * @param age how long ago the check was, by the monotonic clock
-     */
+    /** Returns the health report, without the parts that do not affect the verdicts. */
     HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
         return new HealthReport(
                 cluster(observation.cluster(), additional),
@@ -76,9 +72,9 @@ public final class HealthReporter {
     }
 
     /**
-     * The answer to {@code members}.
+     * Returns the member list with the health of each member.
      *
-     * @param age how long ago the check was, by the monotonic clock
+     * @param age the age of the observation
      */
     public MembersView members(HealthObservation observation, Duration age) {
         ClusterView view = observation.cluster();
@@ -94,15 +90,14 @@ public final class HealthReporter {
     }
 
     /**
-     * The cluster is available if a linearizable read through any voter succeeded. That takes a quorum, even if this
-     * node can reach only one voter. Anything else that is wrong makes the cluster degraded.
+     * Returns the cluster's health. The cluster is available if any voter served a linearizable read, which proves a
+     * quorum even if this node can reach only one voter. Any other problem makes it degraded.
      */
     ClusterHealth cluster(ClusterView view, AdditionalReasons additional) {
         MemberList list = view.members().orElse(null);
         if (list == null) {
-            String noMemberList = "No member list: the local member returned none ("
-                    + view.alarmsFailure().orElse("no reason was given")
-                    + "), and none is cached. See: "
+            String noMemberList = "No member list is available from the local etcd or the cache: "
+                    + view.alarmsFailure().orElse("unknown error") + ". See: "
                     + node.manualCommands().status() + "; etcd-agent --check-config";
             return new ClusterHealth(
                     null,
@@ -115,9 +110,8 @@ public final class HealthReporter {
         if (!available && !view.isListStale() && view.statusByMember().isEmpty()) {
             reasons.add("The cluster has a quorum, but no voter accepts new connections.");
         } else if (!available && !view.isQuorumHiddenByTls()) {
-            reasons.add("None of the " + list.voters().size()
-                    + " voters serves linearizable reads: there is no quorum of "
-                    + list.quorum() + ", or this node cannot reach it.");
+            reasons.add("No voter serves linearizable reads: the quorum (" + list.quorum() + " of "
+                    + list.voters().size() + ") is lost or unreachable from this node.");
         }
         list.members().stream()
                 .sorted(Comparator.comparing(member -> !view.rolledBack().containsKey(member.id())))
@@ -128,18 +122,18 @@ public final class HealthReporter {
         list.members().stream()
                 .filter(Member::learner)
                 .forEach(member -> reasons.add(member.label()
-                        + " is a learner: it is still joining, and has no vote. If it stays one: etcdctl member promote "
-                        + member.id().hex() + "; if it is not needed: etcdctl member remove "
+                        + " is a learner that has not been promoted. To promote it, run: etcdctl member promote "
+                        + member.id().hex() + ". To remove it, run: etcdctl member remove "
                         + member.id().hex()));
         Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
         if (versions.size() > 1) {
-            reasons.add("The members run different versions of etcd: " + joined(versions, " at ", version -> version)
-                    + " To finish an upgrade, install the newer version everywhere, then: etcd-agentctl rolling-restart"
+            reasons.add("Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
+                    + " To finish an upgrade, install the newer version on all hosts, then run: etcd-agentctl rolling-restart"
                     + " --if-version-older-than VERSION");
         }
         if (view.isListStale()) {
-            reasons.add("The member list is not confirmed by a quorum; it is "
-                    + view.listAge().toSeconds() + " s old.");
+            reasons.add("The member list was last confirmed by a quorum "
+                    + view.listAge().toSeconds() + " s ago.");
         }
         additional.cluster().ifPresent(reasons::add);
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
@@ -148,8 +142,8 @@ public final class HealthReporter {
     }
 
     /**
-     * The findings that outrank all others, the worst first. They count against the cluster and against this node, so
-     * they are the headline whichever of the two has the worse verdict.
+     * Returns the most severe findings, worst first. They count against both the cluster and this node, so that they
+     * lead the report whichever verdict is worse.
      */
     private List<String> clusterWideFindings(ClusterView cluster) {
         List<String> reasons = new ArrayList<>();
@@ -167,20 +161,22 @@ public final class HealthReporter {
         Map<MemberId, String> membersByLeader = groupMembersBy(statuses, MemberStatus::leader);
         String leaderless = membersByLeader.remove(MemberId.NONE);
         if (leaderless != null) {
-            reasons.add("No leader is known to " + leaderless + ".");
+            reasons.add("No leader is reported by " + leaderless + ".");
         }
         if (membersByLeader.size() > 1) {
-            reasons.add("The members name different leaders: " + joined(membersByLeader, " is named by ", view::label));
+            reasons.add("Members disagree about the leader: "
+                    + formatGroups(membersByLeader, " according to ", view::label));
         }
     }
 
     private static void addAlarmReasons(ClusterView view, Map<Member, MemberStatus> statuses, List<String> reasons) {
         for (Alarm alarm : view.alarms()) {
-            reasons.add("Alarm " + alarm.kind() + " at " + view.label(alarm.member()) + "; see: etcd-agentctl alarms.");
+            reasons.add("Alarm " + alarm.kind() + " is active on " + view.label(alarm.member())
+                    + ". See: etcd-agentctl alarms");
         }
         view.alarmsFailure().ifPresent(failure -> {
-            reasons.add("The alarms could not be read: " + failure + ".");
-            // A member also reports the alarms that it knows among its own errors, with or without a quorum.
+            reasons.add("Cannot read the alarms: " + failure + ".");
+            // A member's status includes its alarms as errors, even without a quorum.
             statuses.forEach((member, status) -> {
                 if (!status.errors().isEmpty()) {
                     reasons.add(member.label() + " reports errors: " + String.join("; ", status.errors()));
@@ -197,9 +193,9 @@ public final class HealthReporter {
         return groups;
     }
 
-    private static <K> String joined(Map<K, String> groups, String by, Function<K, String> words) {
+    private static <K> String formatGroups(Map<K, String> groups, String separator, Function<K, String> formatKey) {
         return groups.entrySet().stream()
-                .map(entry -> words.apply(entry.getKey()) + by + entry.getValue())
+                .map(entry -> formatKey.apply(entry.getKey()) + separator + entry.getValue())
                 .collect(Collectors.joining("; ", "", "."));
     }
 
@@ -228,7 +224,7 @@ public final class HealthReporter {
                 unhealthyReason.orElse(null));
     }
 
-    private static MemberVerdict verdict(MemberObservation observation, ClusterView view) {
+    static MemberVerdict verdict(MemberObservation observation, ClusterView view) {
         Member member = observation.member();
         if (view.rolledBack().containsKey(member.id())) {
             return MemberVerdict.ROLLED_BACK;
@@ -242,14 +238,12 @@ public final class HealthReporter {
         return view.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
     }
 
-    /** This node: its unit, its member, and the age of what is known about them. */
     private NodeHealth node(HealthObservation observation, Duration age, AdditionalReasons additional) {
         ClusterView view = observation.cluster();
         List<String> reasons = new ArrayList<>();
         if (isStale(age)) {
-            reasons.add(
-                    "The last check is " + age.toSeconds() + " s old, so this report cannot be trusted. See: journalctl"
-                            + " -u etcd-agent -n 50; then: systemctl restart etcd-agent");
+            reasons.add("This report is stale: the last health check was " + age.toSeconds()
+                    + " s ago. Check journalctl -u etcd-agent -n 50, then run: systemctl restart etcd-agent");
         }
         reasons.addAll(clusterWideFindings(view));
         unitProblem(observation).ifPresent(reasons::add);
@@ -277,17 +271,16 @@ public final class HealthReporter {
     private Optional<String> unitProblem(HealthObservation observation) {
         UnitState unit = observation.unit().orElse(null);
         if (unit == null) {
-            return Optional.of(
-                    "The state of " + node.unitName() + " could not be read: " + observation.unitFailureMessage());
+            return Optional.of("Cannot read the state of " + node.unitName() + ": " + observation.unitFailureMessage());
         }
         if (unit.isActive()) {
             return Optional.empty();
         }
-        String history =
+        String restarts =
                 unit.describeRestarts().map(description -> "; " + description).orElse("");
 
-        return Optional.of(node.unitName() + " is " + unit.describe() + ", result " + unit.result() + history
-                + "; see: " + node.manualCommands().log());
+        return Optional.of(node.unitName() + " is " + unit.describe() + ", result " + unit.result() + restarts
+                + ". See: " + node.manualCommands().log());
     }
 
     private List<String> localMemberProblems(ClusterView view) {

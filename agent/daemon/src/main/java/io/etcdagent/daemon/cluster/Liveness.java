@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.cluster;
 
-/** Whether a process runs at a member's addresses. A member that is alive need not be healthy. */
+/** Whether a process is running at a member's addresses. A live member is not necessarily healthy. */
 public enum Liveness {
-    /** It responded, if only with a TLS alert or a refused login, or its client or peer port is open. */
+    /** The member responded, even if only with a TLS alert or an authentication error, or one of its ports is open. */
     ALIVE,
-    /** Its host refuses connections on all its client and peer ports. */
+    /** The host refuses connections on all of the member's client and peer ports. */
     DEAD,
-    /** There is no evidence either way: a timeout, no route, or a host name that does not resolve. */
+    /** No evidence either way: a timeout, no route to the host, or an unresolvable host name. */
     UNKNOWN
 }

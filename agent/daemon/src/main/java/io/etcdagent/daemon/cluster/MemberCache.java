@@ -18,10 +18,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The last known members of the cluster, and which of them is this node's. The agent keeps them on disk for two
- * reasons. If it starts without a quorum and its own member is dead, it still knows which members to ask. If its etcd
- * was started with other data, it notices that this is not its cluster: once there is a list, only {@link #moveTo}
- * replaces it with the list of another cluster.
+ * Persists the last known member list and the local member ID. This lets the agent find the other members when it
+ * starts while the local member is down, and detect that etcd was started with another cluster's data. Once a list is
+ * cached, only {@link #moveTo} can replace it with that of a different cluster.
  *
  * <p>Not thread-safe.
  */
@@ -31,15 +30,14 @@ public final class MemberCache {
 
     private static final String FILE_NAME = "members.json";
 
-    /** How far the age on disk may lag behind. A changed list is written at once, but its age alone only this often. */
+    /** A changed list is written immediately. A new confirmation time alone is written at most this often. */
     private static final Duration MAX_WRITE_INTERVAL = Duration.ofMinutes(10);
 
     /**
-     * The file {@code members.json}.
+     * The content of {@code members.json}. IDs are hexadecimal.
      *
-     * @param clusterId in hexadecimal, like all ids here
-     * @param localId absent if the local member has never answered
-     * @param confirmedAt when a quorum last confirmed the list, ISO 8601
+     * @param localId null if the local member has never responded
+     * @param confirmedAt the time at which a quorum last confirmed the list, in ISO 8601
      */
     @Json
     public record PersistedMembers(
@@ -81,23 +79,23 @@ public final class MemberCache {
     private final StateFile<PersistedMembers> file;
     private final Time time;
 
-    private Optional<MemberList> list;
-    private Optional<MemberId> localId;
+    private @Nullable MemberList list;
+    private @Nullable MemberId localId;
     private long confirmedAtNanos;
     private long writtenAtNanos;
 
-    /** Reads the file in a directory. One that this agent cannot understand is moved aside and counts as missing. */
+    /** Loads the cache from the state directory. An unreadable file is moved aside and treated as missing. */
     public MemberCache(Path stateDirectory, Time time) {
-        this.file = new StateFile<>(stateDirectory.resolve(FILE_NAME), PersistedMembers.class, "a member list");
+        this.file = new StateFile<>(stateDirectory.resolve(FILE_NAME), PersistedMembers.class);
         this.time = time;
         Optional<Snapshot> snapshot = file.read(stored -> new Snapshot(
                 stored.list(),
                 Optional.ofNullable(stored.localId()).map(MemberId::parse),
                 Instant.parse(stored.confirmedAt())));
-        this.list = snapshot.map(Snapshot::list);
-        this.localId = snapshot.flatMap(Snapshot::localId);
+        this.list = snapshot.map(Snapshot::list).orElse(null);
+        this.localId = snapshot.flatMap(Snapshot::localId).orElse(null);
         this.writtenAtNanos = time.nanos();
-        // Only the wall clock covers the time when the agent was not running. It may have been set back meanwhile.
+        // Only the wall clock covers the agent's downtime, and it may have been set back.
         this.confirmedAtNanos = writtenAtNanos
                 - snapshot.map(previous -> Duration.between(previous.confirmedAt(), time.now())
                                 .toNanos())
@@ -105,104 +103,99 @@ public final class MemberCache {
                         .orElse(0L);
     }
 
-    /** The cluster as an agent saved it in a directory, with no member asked; empty if this user may not read that. */
+    /** Returns a view with only the cached members. The view is empty if the current user cannot read the cache. */
     public static ClusterView loadView(Path stateDirectory, Time time) {
-        Optional<MemberCache> cache = Files.isReadable(stateDirectory.resolve(FILE_NAME))
-                ? Optional.of(new MemberCache(stateDirectory, time))
-                : Optional.empty();
-        return new ClusterView(
-                cache.flatMap(MemberCache::list),
-                cache.map(MemberCache::listAge).orElse(Duration.ZERO),
-                cache.flatMap(MemberCache::localId),
-                List.of(),
-                List.of(),
-                Optional.empty(),
-                time.nanos());
+        ClusterView.Builder view = ClusterView.builder();
+        if (Files.isReadable(stateDirectory.resolve(FILE_NAME))) {
+            MemberCache cache = new MemberCache(stateDirectory, time);
+            view.members(cache.list()).listAge(cache.listAge()).localId(cache.localId());
+        }
+        return view.observedAtNanos(time.nanos()).build();
     }
 
     public Optional<MemberList> list() {
-        return list;
+        return Optional.ofNullable(list);
     }
 
     public Optional<MemberId> localId() {
-        return localId;
+        return Optional.ofNullable(localId);
     }
 
-    /** The local member's name and id, or "the local member" if they are unknown. */
+    /** Returns the local member's name and ID, or "the local member" if they are unknown. */
     String localLabel() {
-        return localId.flatMap(id -> list.flatMap(memberList -> memberList.find(id)))
+        return localId()
+                .flatMap(id -> list().flatMap(memberList -> memberList.find(id)))
                 .map(Member::label)
                 .orElse("the local member");
     }
 
-    /** The cluster that this agent belongs to; empty while none is recorded. */
+    /** Returns the ID of the cluster that this agent belongs to, if one is cached. */
     Optional<ClusterId> clusterId() {
-        return list.map(MemberList::clusterId);
+        return list().map(MemberList::clusterId);
     }
 
-    /** The file that records the cluster. */
     Path file() {
         return file.path();
     }
 
-    /** How long ago the list was last remembered; at least a millisecond, because zero means confirmed now. */
+    /**
+     * Returns the time since the list was last updated. At least 1 ms, because zero means "confirmed by this probe".
+     */
     Duration listAge() {
         Duration age = Duration.ofNanos(time.nanos() - confirmedAtNanos);
         return age.toMillis() < 1 ? Duration.ofMillis(1) : age;
     }
 
-    /** Remembers a list, unless it belongs to another cluster than the recorded one. */
+    /** Caches the list, unless it belongs to a different cluster than the cached one. */
     void updateList(MemberList newList) {
-        if (clusterId()
-                .filter(recorded -> !recorded.equals(newList.clusterId()))
-                .isPresent()) {
+        if (list != null && !list.clusterId().equals(newList.clusterId())) {
             return;
         }
-        boolean changed = !list.equals(Optional.of(newList));
-        list = Optional.of(newList);
+        boolean changed = !newList.equals(list);
+        list = newList;
         confirmedAtNanos = time.nanos();
         if (changed || confirmedAtNanos - writtenAtNanos > MAX_WRITE_INTERVAL.toNanos()) {
             write();
         }
     }
 
-    /** Records that the agent now belongs to the cluster of this list. The file about the previous cluster is kept. */
+    /** Switches to the cluster of the given list. The previous cluster's file is moved aside. */
     void moveTo(MemberList newList) {
-        clusterId().filter(recorded -> !recorded.equals(newList.clusterId())).ifPresent(recorded -> {
-            file.moveAside("cluster-" + recorded.hex());
-            list = Optional.empty();
-        });
+        if (list != null && !list.clusterId().equals(newList.clusterId())) {
+            file.moveAside("cluster-" + list.clusterId().hex());
+            list = null;
+        }
         updateList(newList);
     }
 
-    /** Remembers the local member's id. It changes if the member is removed and added again. */
+    /** Caches the local member ID, which changes when the member is replaced. */
     void updateLocalId(MemberId id) {
-        if (localId.equals(Optional.of(id))) {
+        if (id.equals(localId)) {
             return;
         }
-        localId.ifPresent(previous -> log.warn(
-                "The local member is now {}, before it was {}: it was replaced, or the endpoint belongs to another"
-                        + " member of the same cluster; compare etcd-agentctl members with etcd-agent --check-config",
-                id.hex(),
-                previous.hex()));
-        localId = Optional.of(id);
+        if (localId != null) {
+            log.warn(
+                    "The local member ID changed from {} to {}: the member was replaced, or the endpoint belongs to another"
+                            + " member. Compare etcd-agentctl members with etcd-agent --check-config",
+                    localId.hex(),
+                    id.hex());
+        }
+        localId = id;
         write();
     }
 
     private void write() {
-        list.ifPresent(memberList -> {
-            writtenAtNanos = time.nanos();
-            file.write(
-                    new PersistedMembers(
-                            memberList.clusterId().hex(),
-                            localId.map(MemberId::hex).orElse(null),
-                            time.now()
-                                    .minusNanos(writtenAtNanos - confirmedAtNanos)
-                                    .toString(),
-                            memberList.members().stream()
-                                    .map(PersistedMember::of)
-                                    .toList()),
-                    "may not know which members to ask");
-        });
+        if (list == null) {
+            return;
+        }
+        writtenAtNanos = time.nanos();
+        Instant confirmedAt = time.now().minusNanos(writtenAtNanos - confirmedAtNanos);
+        file.write(
+                new PersistedMembers(
+                        list.clusterId().hex(),
+                        localId == null ? null : localId.hex(),
+                        confirmedAt.toString(),
+                        list.members().stream().map(PersistedMember::of).toList()),
+                "After a restart, the agent may not find the other members.");
     }
 }

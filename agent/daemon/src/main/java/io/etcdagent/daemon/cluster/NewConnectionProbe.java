@@ -27,9 +27,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Checks that the members accept new connections, from clients and from this node's member. Established connections,
- * the agent's and the peers', outlive their certificates, so a cluster can look healthy although no client can connect
- * and no member could rejoin after a restart.
+ * Checks that the members accept new client and peer connections. Established connections outlive their certificates,
+ * so a cluster can appear healthy even though no client can connect and no member could rejoin after a restart.
  *
  * <p>Not thread-safe.
  */
@@ -39,13 +38,13 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
-    /** How long a success counts in routine checks. Handshakes are most of what an idle agent would cost. */
+    /** How long routine checks cache a success. Handshakes would otherwise dominate the cost of an idle agent. */
     private static final Duration ROUTINE_MAX_AGE = Duration.ofMinutes(1);
 
-    /** How long a success counts if a caller waits, so that an operation's checks share one round of handshakes. */
+    /** How long on-demand checks cache a success, so that the checks of one operation share their handshakes. */
     private static final Duration ON_DEMAND_MAX_AGE = Duration.ofSeconds(5);
 
-    /** etcd's rules for the names in a peer's certificate are not those of HTTPS, so names are not judged. */
+    /** Excludes host name mismatches, because etcd verifies names in peer certificates differently from HTTPS. */
     private static final Set<TlsFailure> PEER_FAILURES =
             Set.of(TlsFailure.SERVER_EXPIRED, TlsFailure.SERVER_UNTRUSTED, TlsFailure.CLIENT_REJECTED);
 
@@ -55,16 +54,15 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
     private final ExecutorService executor;
     private final Time time;
 
-    /** When each member last passed, by the monotonic clock. */
     private final Map<MemberId, Long> lastSuccessNanos = new HashMap<>();
 
     private long peerGeneration;
 
     /**
-     * Makes no connection yet.
+     * Creates a probe.
      *
-     * @param clientTls the files that {@code connections} uses
-     * @param peerTls the files with which this node's member connects to its peers; empty if they are not known
+     * @param clientTls the TLS configuration that {@code connections} uses
+     * @param peerTls the local member's peer TLS configuration, or empty if it is unknown
      */
     public NewConnectionProbe(
             EtcdConnections connections,
@@ -83,7 +81,7 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
     public ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException {
         long generation = peerTls.map(ClientTls::generation).orElse(0L);
         if (generation != peerGeneration) {
-            // A restart often follows new files at once.
+            // The TLS files changed, and a restart often follows immediately.
             peerGeneration = generation;
             lastSuccessNanos.clear();
         }
@@ -103,12 +101,12 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
             Member member = observation.member();
             probes.add(Executors.callable(
                     () -> connectAsClient(observation).ifPresent(e -> clientFailures.put(member, e))));
-            if (!cluster.localId().equals(Optional.of(member.id()))) {
+            if (!cluster.isLocal(member)) {
                 probes.add(Executors.callable(
                         () -> connectAsPeer(member).ifPresent(failure -> peerFailures.put(member, failure))));
             }
         }
-        // Each probe has its own timeout; this one covers name resolution.
+        // Each probe has its own timeout. This one also covers name resolution.
         executor.invokeAll(probes, TIMEOUT.plusSeconds(1).toNanos(), TimeUnit.NANOSECONDS);
 
         due.stream()
@@ -132,7 +130,7 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
         }
     }
 
-    /** Only a failed handshake counts: the agent may be unable to read the member's key, or to reach the peer port. */
+    /** Reports only handshake failures, because the agent may lack access to the member's key or to the peer port. */
     private Optional<TlsFailure> connectAsPeer(Member member) {
         Optional<URI> url = member.peerUrls().stream()
                 .filter(peerUrl -> "https".equals(peerUrl.getScheme()))
@@ -141,10 +139,10 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
             return Optional.empty();
         }
         EtcdHttp http = new EtcdHttp(peerTls, time::nanos);
-        // A member that is stopping aborts a connection too, but refuses the next one.
+        // A member that is stopping also aborts connections, but refuses the second attempt.
         for (int attempt = 0; attempt < 2; attempt++) {
             try {
-                // With TLS 1.3, a rejected client certificate only shows after the handshake.
+                // With TLS 1.3, a rejected client certificate is reported only after the handshake.
                 http.probe(url.get(), "/version", TIMEOUT);
                 return Optional.empty();
             } catch (EtcdHttp.ConnectionAbortedException e) {
@@ -156,7 +154,7 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
         return Optional.of(refine(TlsFailure.CLIENT_REJECTED, peerTls));
     }
 
-    /** A member that accepts no new connection is reported just as it would be by an agent that has just started. */
+    /** Marks a member that rejects new connections as unreachable, just as a newly started agent would see it. */
     private MemberObservation applyFailure(MemberObservation observation, Optional<EtcdException> failure) {
         if (failure.isEmpty() && observation.tlsFailure().isEmpty()) {
             return observation;
@@ -166,8 +164,7 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
                 observation.endpoint(),
                 Optional.empty(),
                 Optional.empty(),
-                failure.map(e -> "it accepts no new connection: " + e.getMessage())
-                        .or(observation::statusFailure),
+                failure.map(e -> "new connections fail: " + e.getMessage()).or(observation::statusFailure),
                 Liveness.ALIVE,
                 failure.flatMap(EtcdException::tlsFailure)
                         .or(observation::tlsFailure)
@@ -175,9 +172,9 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
     }
 
     private static TlsFailure refine(TlsFailure failure, Optional<ClientTls> tls) {
-        return failure == TlsFailure.CLIENT_REJECTED
-                        && tls.filter(ClientTls::isClientCertificateTrusted).isPresent()
-                ? TlsFailure.STALE_CA
-                : failure;
+        boolean trustedOnDisk = failure == TlsFailure.CLIENT_REJECTED
+                && tls.isPresent()
+                && tls.get().isClientCertificateTrusted();
+        return trustedOnDisk ? TlsFailure.STALE_CA : failure;
     }
 }

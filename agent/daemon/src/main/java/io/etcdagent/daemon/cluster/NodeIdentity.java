@@ -3,9 +3,9 @@ package io.etcdagent.daemon.cluster;
 import io.etcdagent.daemon.unit.ManualCommands;
 
 /**
- * What never changes about this node while the agent runs.
+ * Static information about this node.
  *
- * @param unitKind {@code systemd} or {@code child-process}
+ * @param unitKind {@code systemd}, or {@code child-process} in tests
  */
 public record NodeIdentity(
         String host, String agentVersion, String unitName, String unitKind, ManualCommands manualCommands) {}

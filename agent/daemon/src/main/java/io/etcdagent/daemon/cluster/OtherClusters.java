@@ -34,11 +34,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Looks for other clusters that are served where this node's cluster has its members. After a rebuild there is one
- * until all nodes have joined it. Two clusters that clients write to exist if the old quorum was not gone after all, if two people rebuilt the cluster at the same time, or if one member was restored or forked on its own.
+ * Detects other clusters at the addresses of this cluster's members. One exists after a rebuild, until all nodes have
+ * joined it. A split brain arises if the old quorum returns after a rebuild, if the cluster is rebuilt twice
+ * concurrently, or if a single member is restored or forked.
  *
- * <p>Addresses that may not respond are searched on a thread of their own. Each health check then verifies what was
- * found there, and what answered in place of a member.
+ * <p>Addresses that may time out are scanned on a dedicated thread. Each health check then verifies the results of that
+ * scan and any unexpected responses from members' endpoints.
  */
 public final class OtherClusters implements AutoCloseable {
 
@@ -46,7 +47,7 @@ public final class OtherClusters implements AutoCloseable {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration SEARCH_INTERVAL = Duration.ofSeconds(5);
 
-    /** How long an address is left alone after it turned out to be another name for a member of this cluster. */
+    /** How long to skip an address that turned out to be an alias of a member of this cluster. */
     private static final Duration ALIAS_MAX_AGE = Duration.ofMinutes(1);
 
     private final EtcdConnections connections;
@@ -57,21 +58,21 @@ public final class OtherClusters implements AutoCloseable {
     private final Loop loop;
     private final Time time;
 
-    /** The endpoints of all members that this process has known. A fork drops them from its member list. */
+    /** The endpoints of all members seen since the agent started. A fork drops them from its member list. */
     private final Set<URI> formerMembers = ConcurrentHashMap.newKeySet();
 
     private final Map<URI, Deadline> aliases = new ConcurrentHashMap<>();
 
-    /** Where the last search found other clusters. */
+    /** The endpoints at which the last scan found other clusters. */
     private volatile Set<URI> suspects = Set.of();
 
     /**
-     * Does not connect to any member yet.
+     * Creates a detector.
      *
-     * @param peers where the other members in etcd's settings may serve clients
-     * @param cluster returns the last view of this node's cluster
-     * @param switchCluster moves the agent to another cluster, and returns once the agent has checked that cluster
-     * @param observer returns a fresh check of this node's cluster
+     * @param peers the guessed client URLs of the other members in etcd's configuration
+     * @param cluster supplies the latest view of this node's cluster
+     * @param switchCluster moves the agent to another cluster, and blocks until that cluster has been checked
+     * @param observer runs a new health check
      */
     public OtherClusters(
             EtcdConnections connections,
@@ -98,7 +99,7 @@ public final class OtherClusters implements AutoCloseable {
         return SEARCH_INTERVAL;
     }
 
-    /** Asks every possible member that does not serve this node's cluster. As long as all is well, there is none. */
+    /** Queries all candidate endpoints that are not serving this cluster. A healthy cluster has none. */
     public Map<URI, MemberList> scan() {
         ClusterView view = cluster.get();
         Set<URI> urls = new LinkedHashSet<>(peers);
@@ -124,27 +125,27 @@ public final class OtherClusters implements AutoCloseable {
         return others;
     }
 
-    /** Adds the other clusters that are live now to a check. Makes no call as long as nothing points to one. */
+    /** Returns the view with the live other clusters added. Makes no calls unless there is a sign of one. */
     public ClusterView annotate(ClusterView view) {
         Optional<ClusterId> clusterId = view.members().map(MemberList::clusterId);
         Set<URI> urls = new TreeSet<>(suspects);
         for (MemberObservation observation : view.observations()) {
-            // Members that serve reads, and yet confirm no list, disagree about it.
+            // If voters serve reads but the list is unconfirmed, they returned different lists.
             boolean disagrees = view.isListStale()
                     && observation.isHealthy()
                     && !observation.member().learner();
-            observation
-                    .endpoint()
-                    .filter(url -> disagrees
-                            || (observation.status().isEmpty()
-                                    && connections
-                                            .get(url)
-                                            .cachedClusterId()
-                                            .filter(id -> !clusterId.equals(Optional.of(id)))
-                                            .isPresent()))
-                    .ifPresent(urls::add);
+            URI url = observation.endpoint().orElse(null);
+            if (url != null
+                    && (disagrees || (observation.status().isEmpty() && isServedByOtherCluster(url, clusterId)))) {
+                urls.add(url);
+            }
         }
         return view.withOtherClusters(search(view, urls));
+    }
+
+    private boolean isServedByOtherCluster(URI url, Optional<ClusterId> expectedId) {
+        Optional<ClusterId> actualId = connections.get(url).cachedClusterId();
+        return actualId.isPresent() && !actualId.equals(expectedId);
     }
 
     private List<OtherCluster> search(ClusterView view, Set<URI> urls) {
@@ -162,7 +163,7 @@ public final class OtherClusters implements AutoCloseable {
                     }
                     continue;
                 }
-                // A member without a quorum does not serve a cluster: it is only what is left of one.
+                // Throws if the member has no quorum, in which case it is not a live cluster.
                 list = confirmedList(url);
                 boolean isOther = list.clusterId().equals(currentList.clusterId())
                         ? isFork(view, url, list)
@@ -171,7 +172,7 @@ public final class OtherClusters implements AutoCloseable {
                     others.add(new OtherCluster(url, list));
                 }
             } catch (EtcdException e) {
-                log.debug("no other cluster is served at {}: {}", url, e.getMessage());
+                log.debug("No other cluster found at {}: {}", url, e.getMessage());
             }
         }
         return List.copyOf(others);
@@ -179,7 +180,7 @@ public final class OtherClusters implements AutoCloseable {
 
     private static boolean isEndpoint(ClusterView view, URI url) {
         return view.observations().stream()
-                .anyMatch(observation -> observation.endpoint().equals(Optional.of(url)));
+                .anyMatch(observation -> url.equals(observation.endpoint().orElse(null)));
     }
 
     private MemberList confirmedList(URI url) throws EtcdException {
@@ -189,8 +190,8 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /**
-     * Whether a cluster with this cluster's ID is a second one. One cluster cannot have one list before and after it
-     * has another, so a change of the membership between two calls is not mistaken for a fork.
+     * Returns whether a cluster with this cluster's ID is a fork. Its list is read both before and after this cluster's
+     * list, so a concurrent membership change is not mistaken for a fork.
      */
     private boolean isFork(ClusterView view, URI url, MemberList list) throws EtcdException {
         MemberList currentList = view.members().orElseThrow();
@@ -198,7 +199,7 @@ public final class OtherClusters implements AutoCloseable {
             return false;
         }
         if (view.servingVoters().isEmpty()) {
-            // At a member's endpoint, this is the cluster itself, which has regained its quorum since the check.
+            // At a member's endpoint, this is the same cluster, which has regained its quorum since the check.
             return !isEndpoint(view, url);
         }
         for (Member voter : view.servingVoters()) {
@@ -212,7 +213,7 @@ public final class OtherClusters implements AutoCloseable {
         return false;
     }
 
-    /** What the other clusters in a view mean, and what to do; empty if there are none. */
+    /** Returns the conflict with the other clusters in the view, or empty if there are none. */
     public static Optional<Conflict> conflict(ClusterView view, String unit) {
         if (view.otherClusters().isEmpty()) {
             return Optional.empty();
@@ -226,38 +227,40 @@ public final class OtherClusters implements AutoCloseable {
                 .collect(Collectors.joining(", "));
         if (!view.isSplit()) {
             return Optional.of(new Conflict(
-                    "This node's cluster has no quorum, but another one is live: " + others + ".",
+                    "This node's cluster has no quorum, but another cluster is live: " + others + ".",
                     view.clusterMismatch().isPresent()
-                            ? "If the cluster was restored or recreated on purpose: " + RollbackDetector.ACCEPT_COMMAND
-                                    + ". Otherwise stop etcd here, then start it on the other hosts"
-                            : "If the cluster was rebuilt there, let this node join it: " + joinCommand(unit)));
+                            ? "If the cluster was intentionally restored or recreated, run: "
+                                    + RollbackDetector.ACCEPT_COMMAND
+                                    + ". Otherwise, stop etcd on this host and start it on the other hosts"
+                            : "If the cluster was rebuilt, join it by running: " + joinCommand(unit)));
         }
         boolean hasQuorum = !view.servingVoters().isEmpty();
-        String cause = "Two clusters are live and accept writes: " + (hasQuorum ? "this one, and " : "") + others + ".";
+        String cause =
+                "Two clusters are live and accept writes: " + (hasQuorum ? "this cluster and " : "") + others + ".";
         if (hasQuorum && view.clusterMismatch().isPresent()) {
             return Optional.of(new Conflict(
                     cause,
-                    "This host is the stray one: the other members still have their quorum. On this host: "
+                    "This host has split off, and the other members still have a quorum. On this host, run: "
                             + rejoinCommand(unit)));
         }
-        // A member that was restored by hand has etcd's default name. A rebuilt cluster may well be the one to keep.
+        // A manually restored member has etcd's default name. A rebuilt cluster may be the one to keep.
         boolean othersAreStray = hasQuorum
                 && view.otherClusters().stream()
                         .allMatch(otherCluster -> isEndpoint(view, otherCluster.endpoint())
                                 && !isRebuiltFrom(currentList, otherCluster.members()));
         if (othersAreStray) {
             return Optional.of(new Conflict(
-                    cause, "Leave this member running. On the host of the other cluster: " + rejoinCommand(unit)));
+                    cause, "Leave this member running. On the host of the other cluster, run: " + rejoinCommand(unit)));
         }
         return Optional.of(new Conflict(
                 cause,
-                "Decide which cluster to give up; its writes are lost. Stop etcd on all of its hosts, then run on"
+                "Decide which cluster to discard. Its writes will be lost. Stop etcd on all of its hosts, then run on"
                         + " each of them, one at a time: " + rejoinCommand(unit)
                         + ". If a host has left this cluster permanently, remove it from"
-                        + " ETCD_INITIAL_CLUSTER, then: systemctl restart etcd-agent"));
+                        + " ETCD_INITIAL_CLUSTER, then run: systemctl restart etcd-agent"));
     }
 
-    /** The live cluster that has replaced the one in this view, if that one has no quorum. */
+    /** Returns the live cluster that was rebuilt from the one in the view, if the latter has no quorum. */
     public static Optional<OtherCluster> successor(ClusterView view) {
         if (view.members().isEmpty() || !view.servingVoters().isEmpty()) {
             return Optional.empty();
@@ -269,47 +272,45 @@ public final class OtherClusters implements AutoCloseable {
                 .findFirst();
     }
 
-    /** What a node runs to join a cluster that was rebuilt on another node, whatever data it has. */
+    /** Returns the command that joins a node to a cluster rebuilt on another node, regardless of its local data. */
     public static String joinCommand(String unit) {
         return "systemctl stop " + unit + "; etcd-agentctl recover --yes";
     }
 
-    /** What a node runs whose etcd serves a cluster that is to be given up. Its data is moved aside. */
+    /** Returns the command that rejoins a node whose etcd serves a cluster being discarded. Its data is moved aside. */
     static String rejoinCommand(String unit) {
         return joinCommand(unit) + " --override data-unusable --reason 'two clusters'";
     }
 
-    /** Other live clusters in a sentence, and what to do about them. */
+    /** A description of the other live clusters, and the remedy. */
     public record Conflict(String cause, String remedy) {}
 
-    /** Describes the clusters, each with the URL where it is served. */
+    /** Returns the IDs and URLs of the given clusters. */
     public static String describe(Map<URI, MemberList> others) {
         return others.entrySet().stream()
-                .map(otherCluster ->
-                        "cluster " + otherCluster.getValue().clusterId().hex() + " at " + otherCluster.getKey())
+                .map(entry -> new OtherCluster(entry.getKey(), entry.getValue()).describe())
                 .collect(Collectors.joining(", "));
     }
 
-    /** Moves the agent to the cluster that its own was rebuilt as, because an operator wants its member to join. */
+    /** Moves the agent to the rebuilt cluster, if there is one. Called when an operator asks the member to join it. */
     public void followRebuiltCluster() {
         findRebuiltCluster().ifPresent(otherCluster -> {
             log.warn(
-                    "this node's cluster has no quorum, and was rebuilt as cluster {}",
+                    "This node's cluster has no quorum. Switching to the rebuilt cluster {}",
                     otherCluster.clusterId().hex());
             moveTo(otherCluster);
         });
     }
 
-    /** The cluster that this node's own was rebuilt as, if its own has no quorum and there is exactly one. */
+    /** Returns the rebuilt cluster, if this node's cluster has no quorum and exactly one was rebuilt from it. */
     public Optional<MemberList> findRebuiltCluster() {
         ClusterView view = observer.get().cluster();
         if (!view.isListStale()) {
             return Optional.empty();
         }
         List<MemberList> candidates = scan().values().stream()
-                .filter(otherCluster -> view.members()
-                        .filter(original -> isRebuiltFrom(original, otherCluster))
-                        .isPresent())
+                .filter(otherCluster -> view.members().isPresent()
+                        && isRebuiltFrom(view.members().get(), otherCluster))
                 .toList();
         return candidates.stream().map(MemberList::clusterId).distinct().count() == 1
                 ? Optional.of(candidates.get(0))
@@ -317,8 +318,8 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /**
-     * Whether the other cluster was rebuilt from the earlier one: a rebuild keeps the name and the URLs of its member.
-     * If a host was given away, an unrelated cluster may be served there, which this node must not join.
+     * Returns whether the other cluster was rebuilt from the original. A rebuild keeps its member's name and peer URLs.
+     * A repurposed host may serve an unrelated cluster, which this node must not join.
      */
     private static boolean isRebuiltFrom(MemberList original, MemberList otherCluster) {
         return otherCluster.members().stream()
@@ -327,13 +328,13 @@ public final class OtherClusters implements AutoCloseable {
                                 && originalMember.peerUrls().equals(member.peerUrls())));
     }
 
-    /** Observes another cluster as if this agent belonged to it, without moving the agent there. */
+    /** Observes another cluster as if this agent belonged to it, without switching to it. */
     public ClusterView preview(MemberList otherCluster) {
         List<MemberObservation> observations = otherCluster.members().stream()
                 .map(member -> observe(member, otherCluster.clusterId()))
                 .toList();
         List<Alarm> alarms = List.of();
-        Optional<String> alarmsFailure = Optional.of("no healthy member could be asked");
+        Optional<String> alarmsFailure = Optional.of("no healthy member is available");
         Optional<URI> endpoint = observations.stream()
                 .filter(observation ->
                         observation.isHealthy() && !observation.member().learner())
@@ -348,18 +349,18 @@ public final class OtherClusters implements AutoCloseable {
             alarmsFailure = Optional.of(e.getMessage());
         }
         ClusterView view = cluster.get();
-        return new ClusterView(
-                Optional.of(otherCluster),
-                Duration.ZERO,
-                view.localId(),
-                observations,
-                alarms,
-                alarmsFailure,
-                view.observedAtNanos());
+        return ClusterView.builder()
+                .members(Optional.of(otherCluster))
+                .localId(view.localId())
+                .observations(observations)
+                .alarms(alarms)
+                .alarmsFailure(alarmsFailure)
+                .observedAtNanos(view.observedAtNanos())
+                .build();
     }
 
     private MemberObservation observe(Member member, ClusterId clusterId) {
-        String failure = "it has no client URL at which it responds";
+        String failure = "no response at any client URL";
         for (URI url : member.clientUrls()) {
             try {
                 EtcdConnection connection = connections.get(url);
@@ -383,12 +384,12 @@ public final class OtherClusters implements AutoCloseable {
                 Optional.of(failure));
     }
 
-    /** Moves the agent to that cluster, whatever it has recorded. */
+    /** Moves the agent to the given cluster, replacing the cached one. */
     public void moveTo(MemberList members) {
         switchCluster.accept(members);
     }
 
-    /** The health check that reports other clusters to operators; empty if there are none. */
+    /** Returns the health check that reports other clusters, or empty if there are none. */
     public Optional<CheckView> check(String unit) {
         ClusterView view = cluster.get();
         return conflict(view, unit)
@@ -399,7 +400,7 @@ public final class OtherClusters implements AutoCloseable {
                         (double) view.otherClusters().size(),
                         null,
                         "count",
-                        "Clients that write to two clusters lose what they write to the one that goes.",
+                        "With two live clusters, writes to the one that is eventually discarded are lost.",
                         conflict.remedy()));
     }
 

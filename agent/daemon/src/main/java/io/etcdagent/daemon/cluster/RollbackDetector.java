@@ -18,6 +18,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.time.DedupLogger;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
@@ -32,7 +33,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -44,60 +44,54 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects that a disk has gone back in time, for example because a machine was restored from an old image.
+ * Detects rolled-back disks, for example after a host was restored from an old image.
  *
- * <p><b>Marks.</b> For each member there is a mark: how far its log certainly reached on disk. A status alone does not
- * prove that, because etcd reports its commit index before it has synced the newest entries, and a crash can lose
- * those. But etcd handles one batch after the other (etcd, {@code raft.go}). A linearizable read that began after the
- * status is answered by a later batch, and by then the earlier one has been synced. So a mark is the term and index of
- * a status after which the same member served a linearizable read. Learners serve no such reads and have no mark.
+ * <p><b>Marks.</b> A member's high-water mark is the log position known to be durable on its disk. A status alone does
+ * not prove durability, because etcd reports its commit index before syncing the latest entries. However, etcd
+ * processes batches sequentially (etcd, {@code raft.go}), so a linearizable read issued after the status completes only
+ * once the earlier batch is synced. A mark is therefore the term and index of a status that was followed by a
+ * linearizable read on the same member. Learners serve no such reads and have no mark.
  *
- * <p><b>A member was rolled back</b> if its log ends before its mark when etcd starts ({@link RaftStart}). Neither a
- * crash nor a power failure loses synced entries, and Raft never takes back committed ones. Each agent watches only the
- * member on its own node. It keeps the mark on its disk and also in etcd, because restoring a machine also restores the
- * agent's old files. It writes its findings into etcd, so that every agent knows them until the member is replaced.
+ * <p><b>A member was rolled back</b> if its log ends before its mark when etcd starts ({@link RaftStart}). Crashes and
+ * power failures do not lose synced entries, and Raft never truncates committed ones. Each agent tracks only its local
+ * member. It stores the mark on disk and also in etcd, because restoring a host also restores the agent's files.
+ * Findings are published in etcd, so that all agents report them until the member is replaced.
  *
- * <p><b>The cluster has lost acknowledged writes</b> if a member, after a linearizable read, is behind the highest mark
- * that this agent has seen of any member: then no quorum has the committed data any more. Every agent reports that, and
- * none stops a member until an operator accepts the loss ({@link Acceptance}).
+ * <p><b>The cluster has lost acknowledged writes</b> if, after a linearizable read, a member is behind the highest mark
+ * that this agent has observed on any member. All agents then report the loss and refuse to stop members until an
+ * operator accepts it ({@link Acceptance}).
  *
- * <p><b>What it cannot detect</b>: the loss of only the last {@value #MIN_PUBLISH_DELTA} entries, or of what was written in the last
- * three intervals (in the last minute, if the agent's file was lost as well); a rollback if etcd's log of its start is
- * gone or omits messages of level info; and lost writes of the cluster if more has been written since than was lost.
+ * <p><b>Limitations.</b> The following are not detected: the loss of only the last {@value #MIN_PUBLISH_DELTA} entries,
+ * or of writes from the last three intervals (the last minute if the agent's file was lost too); a rollback when etcd's
+ * startup log is missing or omits info messages; and lost writes once the cluster has written more entries than it
+ * lost.
  */
 public final class RollbackDetector implements AutoCloseable {
 
-    /** The command with which an operator declares that the cluster was restored on purpose. */
+    /** The command that accepts an intentional restore. */
     public static final String ACCEPT_COMMAND = "etcd-agentctl accept-rollback --reason TEXT";
 
     private static final Logger log = LoggerFactory.getLogger(RollbackDetector.class);
 
-    /**
-     * The log must grow by this many entries before a new mark is written to etcd. Otherwise the agents' own writes
-     * would cause more of them.
-     */
+    /** The minimum log growth before a new mark is published. Otherwise each published mark would trigger the next. */
     static final long MIN_PUBLISH_DELTA = 64;
 
     private static final Duration PUBLISH_INTERVAL = Duration.ofMinutes(1);
 
-    /** For a call to one member, and for a request that any member may answer. */
+    /** Timeout of a call to a specific member. */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
+    /** Timeout of a request that may fail over between members. */
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
-    /**
-     * raft logs its state among the first lines of a run. This is more than etcd logs before the agent reads its log.
-     */
+    /** Raft logs its state early in an invocation. This exceeds what etcd logs before the agent reads the log. */
     private static final int MAX_LOG_LINES = 2000;
 
     /**
-     * How far a log certainly reached on disk: it held an entry of that term, and the entry at that index. Neither
-     * number can go down, because an entry that a quorum has committed is never taken back (Raft, section 5.4). So two
-     * marks are merged number by number.
+     * A log position known to be durable. Neither the term nor the index can decrease, because committed entries are
+     * never truncated (Raft, section 5.4), so marks are merged component-wise. Both numbers are unsigned.
      *
-     * @param term unsigned, like etcd's
-     * @param index unsigned, like etcd's
-     * @param observedAt when one of the numbers was last seen to grow, ISO 8601 in UTC to the second; empty if nothing was seen
+     * @param observedAt when the mark last advanced, in ISO 8601 (UTC, seconds), or empty for {@link #NONE}
      */
     @Json
     public record Mark(long term, long index, String observedAt) {
@@ -117,12 +111,14 @@ public final class RollbackDetector implements AutoCloseable {
                     : this;
         }
 
-        /** Whether a log that ends here lacks something that the other log had. */
+        /** Returns whether this mark has a lower term or index than the other. */
         public boolean isMissingEntriesOf(Mark other) {
             return Long.compareUnsigned(term, other.term) < 0 || isBehind(other);
         }
 
-        /** Compares only the index: a member's term is that of its last applied entry, and 0 right after a start. */
+        /**
+         * Compares only the index. A member reports the term of its last applied entry, which is 0 right after startup.
+         */
         private boolean isBehind(Mark other) {
             return Long.compareUnsigned(index, other.index) < 0;
         }
@@ -136,49 +132,47 @@ public final class RollbackDetector implements AutoCloseable {
         }
     }
 
-    /** How far a cluster certainly got. */
+    /** The highest log position that a cluster is known to have reached. */
     public record HighWater(long term, long index) {
 
         public static final HighWater NONE = new HighWater(0, 0);
     }
 
     /**
-     * Evidence that data is gone. It remains even after the member or the cluster has caught up, because that does not
-     * bring back what was forgotten meanwhile: acknowledged writes, or a vote.
+     * Evidence of lost data. It is kept even after the member or cluster catches up, because that restores neither lost
+     * writes nor a forgotten vote.
      *
-     * @param memberId the member where the loss was found, in hexadecimal
-     * @param expected what was on disk
-     * @param actual what is left of it
-     * @param detectedOn the host whose agent found the loss
+     * @param memberId the member on which the loss was detected, in hexadecimal
+     * @param expected the position that was durable
+     * @param actual the position that was found
+     * @param detectedOn the host whose agent detected the loss
      */
     @Json
     public record Loss(String memberId, String memberName, Mark expected, Mark actual, String detectedOn) {
 
-        /** Describes the loss as a rollback of one member. */
         private String describeMemberLoss() {
             return memberName + " (" + memberId + ") was rolled back: its WAL ended at " + actual.describe()
                     + " when etcd started (" + actual.observedAt() + "), but had reached " + expected.describe() + " ("
                     + expected.observedAt() + ")";
         }
 
-        /** The loss of the whole cluster, in a sentence. */
         private String describeClusterLoss() {
-            return "The cluster has lost acknowledged writes: it had " + expected.describe() + " at "
+            return "The cluster has lost acknowledged writes: it had reached " + expected.describe() + " ("
                     + expected.observedAt()
-                    + ", but only " + actual.describe() + " when the agent on " + detectedOn
-                    + " read through a quorum at "
+                    + "), but a quorum read on " + detectedOn + " returned " + actual.describe() + " ("
                     + actual.observedAt()
-                    + ". No member is stopped meanwhile. Look for the writes in backups and on members that are down. To"
-                    + " continue without them, as after an intended restore: " + ACCEPT_COMMAND;
+                    + "). Restarts are blocked. The writes may still exist in backups or on stopped members. To"
+                    + " continue without them, run: " + ACCEPT_COMMAND;
         }
     }
 
     /**
-     * An operator's decision to continue with the present data. It voids the marks and findings from before it, and is
+     * An operator's decision to continue with the current data. It invalidates earlier marks and findings, and is
      * stored in etcd under {@link #acceptanceKey}.
      *
-     * @param generation grows with each acceptance, so that one which comes back with a snapshot accepts nothing
-     * @param previousClusterId the cluster to which the accepting agent belonged; a restore may have changed the ID
+     * @param generation increases with each acceptance, so that an old acceptance restored from a snapshot has no
+     *     effect
+     * @param previousClusterId the accepting agent's previous cluster, since a restore may change the cluster ID
      * @param members the members whose data was accepted
      */
     @Json
@@ -191,24 +185,22 @@ public final class RollbackDetector implements AutoCloseable {
             String reason) {}
 
     /**
-     * What an agent remembers: on its disk in {@code high-water.json}, and for the other agents in etcd under {@code
-     * <prefix>/high-water/<member id>}. The file is JSON in UTF-8 and is replaced as a whole. Other programs may read
-     * it too, while neither etcd nor an agent is running. Its {@code version} is the version of this format; readers
-     * must reject any other. Numbers are decimal and, like etcd's, unsigned 64-bit.
+     * An agent's state, stored in {@code high-water.json} and published in etcd under {@code
+     * <prefix>/high-water/<member id>}. The file is UTF-8 JSON and is replaced atomically. External tools may read it
+     * while neither etcd nor the agent is running, and must reject an unknown {@code version}. Numbers are decimal,
+     * unsigned and 64-bit, and IDs are hexadecimal.
      *
-     * <p>How to check the data before etcd starts: if the data directory belongs to cluster {@code clusterId} and to
-     * member {@code memberId}, the newest entry of its WAL must have at least the {@code term}, and at least the {@code
-     * index}, of {@code own}. If it has less, entries that were synced and committed are gone.
+     * <p>To check the data before etcd starts: if the data directory belongs to {@code clusterId} and {@code memberId},
+     * the last WAL entry must have at least the {@code term} and {@code index} of {@code localMark}. Otherwise synced
+     * and committed entries were lost.
      *
-     * @param clusterId in hexadecimal, like all ids here. A restored backup of etcd contains the records of the old
-     *     cluster; they mean nothing in the new one
-     * @param memberId the member on this node; absent while it is unknown
-     * @param invocationId the newest run of etcd, as the unit names it, whose start was compared with {@code own}
-     * @param localMark how far this node's member got, in that run and before it
-     * @param clusterMark how far the cluster got, as this agent saw it
-     * @param rollbacks the members that were rolled back
-     * @param lostWrites absent unless the cluster has lost writes
-     * @param acceptance the latest one that this agent has applied; absent if there is none
+     * @param clusterId identifies stale records, which a restored backup carries over from the old cluster
+     * @param memberId the local member, or null if it is unknown
+     * @param invocationId the latest etcd invocation whose startup was compared with {@code localMark}
+     * @param localMark the local member's mark, up to and including that invocation
+     * @param clusterMark the highest mark that this agent has observed on any member
+     * @param lostWrites null unless the cluster has lost acknowledged writes
+     * @param acceptance the latest acceptance that this agent has applied, if any
      */
     @Json
     public record PersistedState(
@@ -226,24 +218,20 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * What etcd's raft logs when it starts, before it hears from other members: the state of this member's disk. etcd
-     * 3.3 to 3.6 log it at level info (raft, {@code newRaft}), with either logger:
-     *
+     * The on-disk state that raft logs at startup, before contacting other members. etcd 3.3 to 3.6 log it at info
+     * level with either logger (raft, {@code newRaft}):
      * <pre>newRaft 8211f1d0f64f3269 [peers: [], term: 5, commit: 1203, applied: 1000, lastindex: 1210, lastterm: 5]</pre>
      *
-     * The commit index in this line can be lower than the one that the member reported before a crash, because it is
-     * not synced by itself. The last index cannot, because entries are synced before the member goes on.
-     *
-     * @param lastTerm the term of the newest entry of its log
-     * @param lastIndex the index of the newest entry of its log
+     * <p>The commit index in this line may be lower than the one reported before a crash, because it is not synced on
+     * its own. The last index cannot be lower, because entries are synced before the member proceeds.
      */
-    record RaftStart(MemberId localId, long lastTerm, long lastIndex) {
+    record RaftStart(MemberId memberId, long lastTerm, long lastIndex) {
 
         private static final Pattern LINE =
                 Pattern.compile("newRaft ([0-9a-f]{1,16}) \\[peers: \\[[0-9a-f,]*], term: \\d+,"
                         + " commit: \\d+, applied: \\d+, lastindex: (\\d{1,20}), lastterm: (\\d{1,20})]");
 
-        /** Finds the newest such line. All lines must be from one run. */
+        /** Parses the last startup line. All lines must be from the same invocation. */
         static Optional<RaftStart> findLast(List<String> lines) {
             return lines.stream()
                     .map(RaftStart::parse)
@@ -267,11 +255,10 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * How a run of this node's etcd began.
+     * The startup of a local etcd invocation.
      *
-     * @param raftStart what raft logged; empty if that was not found
-     * @param searched whether the log was searched after the member had answered or the run had ended. If the line was
-     *     not found then, it never will be
+     * @param raftStart the state that raft logged, or empty if the line was not found
+     * @param searched whether the log was searched after startup had finished, so that a missing line will never appear
      */
     private record Startup(String invocationId, Optional<RaftStart> raftStart, boolean searched) {}
 
@@ -282,43 +269,40 @@ public final class RollbackDetector implements AutoCloseable {
     private final String keyPrefix;
     private final String host;
     private final Time time;
-    private Optional<Loop> loop = Optional.empty();
+    private final DedupLogger syncLog = new DedupLogger(log);
+    private @Nullable Loop loop;
 
-    // Guarded by this. Invariant: "own" contains nothing from a run later than "run", and what etcd
-    // logged at the start of "run" was compared with the value that "own" had then.
+    // Guarded by this. Invariant: localMark includes nothing from invocations after invocationId, and the startup of
+    // invocationId was compared with the value that localMark had at that time.
     private String clusterId = "";
-    private Optional<MemberId> localId = Optional.empty();
-    private Optional<String> invocationId = Optional.empty();
+    private @Nullable MemberId localId;
+    private @Nullable String invocationId;
     private Mark localMark = Mark.NONE;
     private Mark clusterMark = Mark.NONE;
     private final Map<MemberId, Loss> rollbacks = new TreeMap<>();
-    private Optional<Loss> lostWrites = Optional.empty();
-    private Optional<Acceptance> acceptance = Optional.empty();
+    private @Nullable Loss lostWrites;
+    private @Nullable Acceptance acceptance;
 
-    /** When this process applied the acceptance, by the monotonic clock. Earlier checks may show the discarded data. */
-    private OptionalLong acceptedNanos = OptionalLong.empty();
+    /** When this process applied the acceptance. Older observations may show the discarded data. */
+    private @Nullable Long acceptedNanos;
 
-    private Optional<HealthObservation> previous = Optional.empty();
-    private Optional<HealthObservation> latest = Optional.empty();
-    private Optional<Startup> startup = Optional.empty();
+    private @Nullable HealthObservation previous;
+    private @Nullable HealthObservation latest;
+    private @Nullable Startup startup;
     private PersistedState savedState;
     private Deadline nextPublish;
-    private String lastTrouble = "";
 
-    /** Readable from any thread. */
+    /** A snapshot of the guarded fields, for lock-free reads. */
     private volatile PersistedState state;
 
-    /** How far each member got, according to its agent. Readable from any thread. */
     private volatile Map<MemberId, Mark> marks;
 
     /**
-     * Reads what was remembered in a directory. A file that cannot be understood is moved aside, with a warning. Makes
-     * no requests before {@link #startup}.
+     * Loads the persisted state. An unreadable file is moved aside with a warning.
      *
-     * @param unit runs this node's etcd
-     * @param isUnexpectedMember whether a member is another one than this node's settings name
-     * @param keyPrefix the prefix of the agents' records
-     * @param host this node's name, for messages
+     * @param isUnexpectedMember tests whether a member differs from the one in the local configuration
+     * @param keyPrefix the prefix of the agents' high-water records
+     * @param host the local host name, for messages
      */
     public RollbackDetector(
             Path stateDirectory,
@@ -328,8 +312,7 @@ public final class RollbackDetector implements AutoCloseable {
             String keyPrefix,
             String host,
             Time time) {
-        this.file = new StateFile<>(
-                stateDirectory.resolve("high-water.json"), PersistedState.class, "a record of high-water marks");
+        this.file = new StateFile<>(stateDirectory.resolve("high-water.json"), PersistedState.class);
         this.unit = unit;
         this.isUnexpectedMember = isUnexpectedMember;
         this.connections = connections;
@@ -345,32 +328,31 @@ public final class RollbackDetector implements AutoCloseable {
     private PersistedState restore(PersistedState persisted) {
         Map<MemberId, Loss> restored = new TreeMap<>();
         persisted.rollbacks().forEach(loss -> restored.put(MemberId.parse(loss.memberId()), loss));
-        localId = Optional.ofNullable(persisted.memberId()).map(MemberId::parse);
+        localId = persisted.memberId() == null ? null : MemberId.parse(persisted.memberId());
         clusterId = persisted.clusterId();
-        invocationId = Optional.ofNullable(persisted.invocationId());
+        invocationId = persisted.invocationId();
         localMark = persisted.localMark();
         clusterMark = persisted.clusterMark();
         rollbacks.clear();
         rollbacks.putAll(restored);
-        lostWrites = Optional.ofNullable(persisted.lostWrites());
-        acceptance = Optional.ofNullable(persisted.acceptance());
+        lostWrites = persisted.lostWrites();
+        acceptance = persisted.acceptance();
         return persisted;
     }
 
     /** Returns the commands that resolve the rollback of a member. */
     static String remedy(String memberName) {
-        return "Replace " + memberName
-                + ", which may be missing acknowledged writes and may have voted twice. On its host, run:"
-                + " etcd-agentctl diagnose, then etcd-agentctl stop, then etcd-agentctl recover. If the restore was intended: "
-                + ACCEPT_COMMAND;
+        return "Replace " + memberName + ", which may be missing acknowledged writes and may have voted twice."
+                + " On its host, run: etcd-agentctl diagnose, then etcd-agentctl stop, then etcd-agentctl recover."
+                + " If the restore was intended, run instead: " + ACCEPT_COMMAND;
     }
 
-    /** The key in etcd of the latest {@link Acceptance}. */
+    /** Returns the etcd key of the latest {@link Acceptance}. */
     public String acceptanceKey() {
         return keyPrefix + "accepted";
     }
 
-    /** The generation of the latest acceptance that this agent has applied; 0 if there is none. Thread-safe. */
+    /** Returns the generation of the latest applied acceptance, or 0 if there is none. Thread-safe. */
     public long acceptedGeneration() {
         return generation(state);
     }
@@ -379,61 +361,59 @@ public final class RollbackDetector implements AutoCloseable {
         return record.acceptance() == null ? 0 : record.acceptance().generation();
     }
 
-    /** Forgets what an operator has accepted, unless this agent has applied that or a later decision. Thread-safe. */
+    /** Clears the accepted marks and findings, unless this or a later acceptance was already applied. Thread-safe. */
     public synchronized void apply(Acceptance accepted) {
         if (!accepted.clusterId().equals(clusterId) || accepted.generation() <= acceptedGeneration()) {
             return;
         }
-        log.warn("{} accepted the cluster's present data: {}", accepted.acceptedBy(), accepted.reason());
-        acceptance = Optional.of(accepted);
-        acceptedNanos = OptionalLong.of(time.nanos());
+        log.warn("{} accepted the cluster's current data: {}", accepted.acceptedBy(), accepted.reason());
+        acceptance = accepted;
+        acceptedNanos = time.nanos();
         rollbacks.keySet().removeIf(this::isAccepted);
-        lostWrites = Optional.empty();
+        lostWrites = null;
         clusterMark = Mark.NONE;
-        if (localId.filter(this::isAccepted).isPresent()) {
+        if (localId != null && isAccepted(localId)) {
             localMark = Mark.NONE;
         }
-        previous = Optional.empty();
-        latest = Optional.empty();
+        previous = null;
+        latest = null;
         marks = withLocalMark(Map.of());
         save();
     }
 
     private boolean isAccepted(MemberId id) {
-        return acceptance
-                .filter(accepted -> accepted.members().contains(id.hex()))
-                .isPresent();
+        return acceptance != null && acceptance.members().contains(id.hex());
     }
 
     /**
-     * The cluster that answers at the local endpoint in place of this agent's, if an operator has accepted it as the
-     * successor on any of its hosts. Makes no call unless there is such a cluster, and no other. Thread-safe.
+     * Returns the mismatched cluster at the local endpoint, if an operator has accepted it as the successor on any of
+     * its hosts. Makes no call unless it is the only live cluster. Thread-safe.
      */
     public Optional<MemberList> acceptedSuccessor(ClusterView view) {
         OtherCluster successor = view.replacement().orElse(null);
         if (successor == null) {
             return Optional.empty();
         }
+        String successorId = successor.members().clusterId().hex();
+        String currentId =
+                view.clusterMismatch().orElseThrow().expectedCluster().hex();
         try {
-            return connections
+            Acceptance accepted = connections
                     .get(successor.endpoint())
                     .get(acceptanceKey(), CALL_TIMEOUT)
                     .flatMap(RollbackDetector::parseAcceptance)
-                    .filter(accepted -> accepted.clusterId()
-                                    .equals(successor.members().clusterId().hex())
-                            && accepted.previousClusterId()
-                                    .equals(view.clusterMismatch()
-                                            .orElseThrow()
-                                            .expectedCluster()
-                                            .hex()))
-                    .map(accepted -> successor.members());
+                    .orElse(null);
+            boolean isSuccessor = accepted != null
+                    && accepted.clusterId().equals(successorId)
+                    && accepted.previousClusterId().equals(currentId);
+            return isSuccessor ? Optional.of(successor.members()) : Optional.empty();
         } catch (EtcdException e) {
             log.debug("Cannot read {}: {}", acceptanceKey(), e.getMessage());
             return Optional.empty();
         }
     }
 
-    /** Empty if the value is not understood. */
+    /** Parses an acceptance, returning empty if its format is unsupported. */
     public static Optional<Acceptance> parseAcceptance(KeyValue entry) {
         try {
             return Optional.of(VersionedJson.readStrict(entry.value(), Acceptance.class, entry.key()));
@@ -444,18 +424,16 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Compares a check with the cluster's mark at once, so that a caller right after a restore is not told that all is
-     * well. Makes no call unless the cluster is behind. Thread-safe.
+     * Compares the view with the cluster's mark immediately, so that the cluster is not reported as healthy right after
+     * a restore. Makes no call unless the cluster is behind. Thread-safe.
      */
     public ClusterView recheck(ClusterView view) {
         PersistedState current = state;
         MemberList list = view.members().orElse(null);
-        if (list == null
-                || current.lostWrites() != null
-                || view.servingVoters().isEmpty()
-                || Long.compareUnsigned(
-                                view.maxCommitIndex(), current.clusterMark().index())
-                        >= 0) {
+        boolean behind = Long.compareUnsigned(
+                        view.maxCommitIndex(), current.clusterMark().index())
+                < 0;
+        if (list == null || current.lostWrites() != null || view.servingVoters().isEmpty() || !behind) {
             return view;
         }
         synchronized (this) {
@@ -464,10 +442,10 @@ public final class RollbackDetector implements AutoCloseable {
                 save();
             }
         }
-        return view.withStatus(view.observations(), view.observedAtNanos(), losses());
+        return view.toBuilder().dataLoss(losses()).build();
     }
 
-    /** The losses that this agent or another one has found. Needs no quorum. Thread-safe. */
+    /** Returns the losses detected by any agent. Does not require a quorum. Thread-safe. */
     public DataLoss losses() {
         PersistedState current = state;
         return new DataLoss(
@@ -478,13 +456,13 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * How far each member got, according to its own agent. Has this node's member even without a quorum. Thread-safe.
+     * Returns the mark that each member's agent published. The local mark is available without a quorum. Thread-safe.
      */
     public Map<MemberId, Mark> marks() {
         return marks;
     }
 
-    /** How far that cluster got, as far as this agent knows. Needs no quorum. Thread-safe. */
+    /** Returns the highest known position of the given cluster. Does not require a quorum. Thread-safe. */
     public HighWater highWater(ClusterId id) {
         PersistedState current = state;
         if (!current.clusterId().equals(id.hex())) {
@@ -496,57 +474,53 @@ public final class RollbackDetector implements AutoCloseable {
 
     private Map<MemberId, Mark> withLocalMark(Map<MemberId, Mark> publishedMarks) {
         Map<MemberId, Mark> merged = new HashMap<>(publishedMarks);
-        localId.filter(id -> !localMark.equals(Mark.NONE)).ifPresent(id -> merged.merge(id, localMark, Mark::merge));
+        if (localId != null && !localMark.equals(Mark.NONE)) {
+            merged.merge(localId, localMark, Mark::merge);
+        }
         return Map.copyOf(merged);
     }
 
     /**
-     * Starts the detector's thread.
+     * Starts the detector thread.
      *
-     * @param observations returns the newest check that asked the unit before the members; called once per interval
-     * @param etcd the cluster's keys
+     * @param observations supplies the latest observation in which the unit was queried before the members
      */
-    public void startup(Supplier<HealthObservation> observations, EtcdFailover etcd, Duration interval) {
-        Loop looking = new Loop(
+    public void start(Supplier<HealthObservation> observations, EtcdFailover etcd, Duration interval) {
+        loop = new Loop(
                 "rollbacks",
                 () -> {
                     evaluate(observations.get(), etcd);
                     return interval;
                 },
                 time);
-        loop = Optional.of(looking);
-        looking.start();
+        loop.start();
     }
 
-    /** Evaluates a check, and exchanges the findings with the other agents. */
+    /** Evaluates an observation and synchronizes the findings with the other agents. */
     synchronized void evaluate(HealthObservation observation, EtcdFailover etcd) {
         MemberList list = observation.cluster().members().orElse(null);
-        if (list == null
-                || (acceptedNanos.isPresent()
-                        && observation.cluster().observedAtNanos() - acceptedNanos.getAsLong() < 0)) {
+        boolean beforeAcceptance =
+                acceptedNanos != null && observation.cluster().observedAtNanos() - acceptedNanos < 0;
+        if (list == null || beforeAcceptance) {
             return;
         }
-        if (!latest.equals(Optional.of(observation))) {
+        if (!observation.equals(latest)) {
             previous = latest;
-            latest = Optional.of(observation);
+            latest = observation;
         }
         switchTo(list.clusterId().hex());
         if (!observation.cluster().isListStale()) {
-            // A member that is no longer on the list has been replaced, and its rollback no longer matters.
+            // A member that has left the list was replaced, which resolves its rollback.
             rollbacks.keySet().removeIf(id -> list.find(id).isEmpty());
         }
         invocation(observation).ifPresent(currentInvocation -> trackLocalMember(currentInvocation, observation));
         checkForLostWrites(observation, list);
         save();
-        String trouble = exchange(observation, list, etcd);
-        if (!trouble.equals(lastTrouble) && !trouble.isEmpty()) {
-            log.info("{}", trouble);
-        }
-        lastTrouble = trouble;
+        syncWithEtcd(observation, list, etcd).ifPresentOrElse(error -> syncLog.info("{}", error), syncLog::reset);
         save();
     }
 
-    /** Switches to this cluster. What was known about another one is moved aside, because it means nothing here. */
+    /** Switches to the given cluster. The state of a previous cluster is moved aside. */
     private void switchTo(String newClusterId) {
         if (clusterId.equals(newClusterId)) {
             return;
@@ -562,104 +536,98 @@ public final class RollbackDetector implements AutoCloseable {
         return observation.unit().flatMap(UnitState::invocationId);
     }
 
-    /** Compares how this run began with how far the member got before, and continues from there. */
+    /** Checks a new invocation for a rollback, and advances the local mark. */
     private void trackLocalMember(String currentInvocation, HealthObservation observation) {
-        startup = Optional.of(readStartup(currentInvocation));
-        MemberId id = identifyLocalMember(observation).orElse(null);
+        startup = readStartup(currentInvocation);
+        MemberId id = identifyLocalMember(startup, observation).orElse(null);
         if (id == null) {
             return;
         }
-        if (!localId.equals(Optional.of(id))) {
+        if (!id.equals(localId)) {
             // The member was replaced.
-            localId = Optional.of(id);
-            invocationId = Optional.empty();
+            localId = id;
+            invocationId = null;
             localMark = Mark.NONE;
         }
-        if (!invocationId.equals(Optional.of(currentInvocation))) {
+        if (!currentInvocation.equals(invocationId)) {
             checkForRollback(localMark);
-            invocationId = Optional.of(currentInvocation);
+            invocationId = currentInvocation;
         }
-        previous.filter(before -> isFromInvocation(currentInvocation, before))
-                .flatMap(before -> durableMark(id, before))
-                .ifPresent(mark -> localMark = localMark.merge(mark));
+        if (previous != null && isFromInvocation(currentInvocation, previous)) {
+            durableMark(id, previous).ifPresent(mark -> localMark = localMark.merge(mark));
+        }
     }
 
     /**
-     * Whether the members answered in a check during the present run. Every check asks the unit before the members, so
-     * they did if the unit reported the same run then as it does now.
+     * Returns whether an earlier observation was made during the current invocation. Every check queries the unit
+     * before the members, so this holds if the unit reported the same invocation ID then as it does now.
      */
-    private boolean isFromInvocation(String currentInvocation, HealthObservation observation) {
-        return invocation(observation).equals(Optional.of(currentInvocation));
+    private static boolean isFromInvocation(String currentInvocation, HealthObservation observation) {
+        return currentInvocation.equals(invocation(observation).orElse(null));
     }
 
     private Startup readStartup(String currentInvocation) {
-        Startup cached = startup.filter(
-                        currentStartup -> currentStartup.invocationId().equals(currentInvocation))
-                .orElseGet(() -> new Startup(currentInvocation, Optional.empty(), false));
+        Startup cached = startup != null && startup.invocationId().equals(currentInvocation)
+                ? startup
+                : new Startup(currentInvocation, Optional.empty(), false);
         if (cached.raftStart().isPresent() || cached.searched()) {
             return cached;
         }
-        // Once the member has answered, or the run is over, etcd has logged everything that it logs at a start.
-        boolean logComplete = previous.filter(observation -> isFromInvocation(currentInvocation, observation))
-                .filter(observation ->
-                        observation.unit().filter(UnitState::isDown).isPresent()
-                                || observation
-                                        .cluster()
-                                        .localId()
-                                        .flatMap(observation.cluster()::status)
-                                        .isPresent())
-                .isPresent();
+        boolean logComplete =
+                previous != null && isFromInvocation(currentInvocation, previous) && isStartupFinished(previous);
         try {
             return new Startup(
                     currentInvocation,
                     RaftStart.findLast(unit.invocationLog(currentInvocation, MAX_LOG_LINES)),
                     logComplete);
         } catch (UnitException e) {
-            log.debug("what {} logged at its start is not known: {}", unit.name(), e.getMessage());
+            log.debug("Cannot read the startup log of {}: {}", unit.name(), e.getMessage());
             return cached;
         }
     }
-
-    /**
-     * The member that this node's etcd is in the present run. raft logs its id at the start. If that line is missing,
-     * it is the member that answers as the local one, unless this node's settings name another: then the endpoint is
-     * wrong and leads to another host.
-     */
-    private Optional<MemberId> identifyLocalMember(HealthObservation observation) {
-        Startup currentStartup = startup.orElseThrow();
-        return currentStartup.raftStart().isPresent() || !currentStartup.searched()
-                ? currentStartup.raftStart().map(RaftStart::localId)
-                : observation
-                        .cluster()
-                        .localMember()
-                        .filter(isUnexpectedMember.negate())
-                        .map(Member::id);
+    /** Returns whether etcd has exited or responded, in which case its startup log is complete. */
+    private static boolean isStartupFinished(HealthObservation observation) {
+        ClusterView view = observation.cluster();
+        boolean exited = observation.unit().map(UnitState::isDown).orElse(false);
+        boolean responded = view.localId().flatMap(view::status).isPresent();
+        return exited || responded;
     }
 
     /**
-     * Records a rollback if the log was shorter at the start of this run than before.
-     *
-     * @param previousMark how far the member got in earlier runs
+     * Returns the member ID that raft logged at startup. If that line is missing, falls back to the member at the local
+     * endpoint, unless the configuration names a different one, which means that the endpoint leads to another host.
      */
+    private Optional<MemberId> identifyLocalMember(Startup currentStartup, HealthObservation observation) {
+        if (currentStartup.raftStart().isPresent() || !currentStartup.searched()) {
+            return currentStartup.raftStart().map(RaftStart::memberId);
+        }
+        return observation
+                .cluster()
+                .localMember()
+                .filter(isUnexpectedMember.negate())
+                .map(Member::id);
+    }
+
+    /** Records a rollback if the current invocation started with a log that ends before the given mark. */
     private void checkForRollback(Mark previousMark) {
-        startup.flatMap(Startup::raftStart).ifPresent(raftStart -> {
-            Mark atStartup = new Mark(raftStart.lastTerm(), raftStart.lastIndex(), formatTime(time.now()));
-            if (atStartup.isMissingEntriesOf(previousMark) && !rollbacks.containsKey(raftStart.localId())) {
-                Loss loss =
-                        new Loss(raftStart.localId().hex(), name(raftStart.localId()), previousMark, atStartup, host);
-                log.error("{}. Next: {}", loss.describeMemberLoss(), remedy(loss.memberName()));
-                rollbacks.put(raftStart.localId(), loss);
-            }
-        });
+        if (startup == null || startup.raftStart().isEmpty()) {
+            return;
+        }
+        RaftStart raftStart = startup.raftStart().get();
+        MemberId id = raftStart.memberId();
+        Mark atStartup = new Mark(raftStart.lastTerm(), raftStart.lastIndex(), formatTime(time.now()));
+        if (atStartup.isMissingEntriesOf(previousMark) && !rollbacks.containsKey(id)) {
+            Loss loss = new Loss(id.hex(), memberName(id), previousMark, atStartup, host);
+            log.error("{}. {}", loss.describeMemberLoss(), remedy(loss.memberName()));
+            rollbacks.put(id, loss);
+        }
     }
 
-    private String name(MemberId id) {
-        return latest.flatMap(observation -> observation.cluster().find(id))
-                .map(Member::name)
-                .orElse("");
+    private String memberName(MemberId id) {
+        return latest == null ? "" : latest.cluster().find(id).map(Member::name).orElse("");
     }
 
-    /** What was certainly on that member's disk; empty if the check does not show it. */
+    /** Returns the member's durable position, or empty if the observation does not prove one. */
     private static Optional<Mark> durableMark(MemberId id, HealthObservation observation) {
         return observation
                 .cluster()
@@ -671,15 +639,15 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Looks for lost writes. A status that is behind proves nothing by itself: the member may have reported it without
-     * a quorum, or may lag behind the quorum. So the members are asked again after a linearizable read.
+     * Checks for lost writes. A lagging status proves nothing, because the member may be slow or lack a quorum, so the
+     * status is requested again after a linearizable read.
      */
     private void checkForLostWrites(HealthObservation observation, MemberList list) {
         Mark highest = list.members().stream()
                 .map(member -> durableMark(member.id(), observation))
                 .flatMap(Optional::stream)
                 .reduce(Mark.NONE, Mark::merge);
-        if (!highest.equals(Mark.NONE) && highest.isBehind(clusterMark) && lostWrites.isEmpty()) {
+        if (!highest.equals(Mark.NONE) && highest.isBehind(clusterMark) && lostWrites == null) {
             list.members().stream()
                     .filter(member -> durableMark(member.id(), observation).isPresent())
                     .map(member -> readPosition(member, observation.cluster()))
@@ -688,13 +656,16 @@ public final class RollbackDetector implements AutoCloseable {
                     .filter(loss -> loss.actual().isBehind(clusterMark))
                     .ifPresent(loss -> {
                         log.error("{}", loss.describeClusterLoss());
-                        lostWrites = Optional.of(loss);
+                        lostWrites = loss;
                     });
         }
         clusterMark = clusterMark.merge(highest);
     }
 
-    /** Where a member is after a linearizable read. By then it has everything that was ever committed. */
+    /**
+     * Returns the member's position after a linearizable read, which includes all committed entries, as a candidate
+     * loss.
+     */
     private Optional<Loss> readPosition(Member member, ClusterView view) {
         try {
             EtcdConnection connection = connections.get(view.observation(member.id())
@@ -707,61 +678,70 @@ public final class RollbackDetector implements AutoCloseable {
                     .map(status ->
                             new Loss(member.id().hex(), member.name(), clusterMark, Mark.of(status, time.now()), host));
         } catch (EtcdException e) {
-            log.debug("{} is checked again later: {}", member.label(), e.getMessage());
+            log.debug("Cannot read the position of {}, will retry: {}", member.label(), e.getMessage());
             return Optional.empty();
         }
     }
 
     /**
-     * Reads what the other agents wrote, and writes what they should know.
+     * Merges the other agents' records and publishes the local one.
      *
-     * @return what went wrong, in words; empty if nothing did
+     * @return the last error, if any
      */
-    private String exchange(HealthObservation observation, MemberList list, EtcdFailover etcd) {
-        String trouble = "";
-        Optional<KeyValue> localEntry = Optional.empty();
-        Optional<PersistedState> localRecord = Optional.empty();
-        boolean canPublish = localId.isPresent();
+    private Optional<String> syncWithEtcd(HealthObservation observation, MemberList list, EtcdFailover etcd) {
+        String error = null;
+        KeyValue localEntry = null;
+        PersistedState localRecord = PersistedState.EMPTY;
+        boolean canPublish = localId != null;
         Map<MemberId, Mark> publishedMarks = new HashMap<>();
         try {
-            Map<Boolean, List<KeyValue>> isAcceptance = etcd.list(keyPrefix, REQUEST_TIMEOUT).stream()
-                    .collect(Collectors.partitioningBy(entry -> entry.key().equals(acceptanceKey())));
-            isAcceptance
-                    .getOrDefault(true, List.of())
-                    .forEach(entry -> parseAcceptance(entry).ifPresent(this::apply));
-            for (KeyValue entry : isAcceptance.getOrDefault(false, List.of())) {
-                boolean isLocal = localId.map(MemberId::hex)
-                        .equals(Optional.of(entry.key().substring(keyPrefix.length())));
-                localEntry = isLocal ? Optional.of(entry) : localEntry;
+            List<KeyValue> entries = etcd.list(keyPrefix, REQUEST_TIMEOUT);
+            // Apply the acceptance first, because it decides which records are still valid.
+            for (KeyValue entry : entries) {
+                if (entry.key().equals(acceptanceKey())) {
+                    parseAcceptance(entry).ifPresent(this::apply);
+                }
+            }
+            for (KeyValue entry : entries) {
+                if (entry.key().equals(acceptanceKey())) {
+                    continue;
+                }
+                String idHex = entry.key().substring(keyPrefix.length());
+                boolean isLocal = localId != null && localId.hex().equals(idHex);
+                if (isLocal) {
+                    localEntry = entry;
+                }
                 try {
-                    MemberId id = MemberId.parse(entry.key().substring(keyPrefix.length()));
-                    PersistedState record = VersionedJson.read(entry.value(), PersistedState.class, "it");
+                    MemberId id = MemberId.parse(idHex);
+                    PersistedState record = VersionedJson.read(entry.value(), PersistedState.class, "the value");
                     if (list.find(id).isEmpty()) {
                         deleteRecord(entry, observation, etcd);
                     } else if (record.clusterId().equals(clusterId)
                             && !(isAccepted(id) && predatesAcceptance(record))) {
                         publishedMarks.put(id, record.localMark());
                         mergeRecord(id, record);
-                        localRecord = isLocal ? Optional.of(record) : localRecord;
+                        if (isLocal) {
+                            localRecord = record;
+                        }
                     }
                 } catch (CoordinationException | IllegalArgumentException e) {
-                    trouble = entry.key() + " is ignored: " + e.getMessage();
+                    error = "Ignoring " + entry.key() + ": " + e.getMessage();
                     canPublish &= !isLocal;
                 }
             }
             if (canPublish) {
-                publish(localRecord.orElse(PersistedState.EMPTY), localEntry, etcd);
+                publish(localRecord, localEntry, etcd);
             }
         } catch (EtcdException e) {
-            trouble = "high-water marks cannot be exchanged under " + keyPrefix + ": " + e.getMessage();
+            error = "Cannot synchronize the high-water marks under " + keyPrefix + ": " + e.getMessage();
         }
         marks = withLocalMark(publishedMarks);
-        return trouble;
+        return Optional.ofNullable(error);
     }
 
     /**
-     * Deletes the record of a member that was replaced. Requires a list that a quorum confirmed: if the member still
-     * exists, its agent would write the record again.
+     * Deletes the record of a replaced member. Requires a confirmed member list, because if the member still exists,
+     * its agent would recreate the record.
      */
     private static void deleteRecord(KeyValue entry, HealthObservation observation, EtcdFailover etcd)
             throws EtcdException {
@@ -775,18 +755,18 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Takes over what a record says. Only the agent next to a member can report its rollback: what other agents know
-     * about it may be out of date.
+     * Merges a published record. A rollback is taken only from the member's own agent, because the other agents' copies
+     * may be outdated.
      */
     private void mergeRecord(MemberId id, PersistedState record) {
         record.rollbacks().stream()
                 .filter(loss -> loss.memberId().equals(id.hex()))
                 .forEach(loss -> rollbacks.putIfAbsent(id, loss));
-        if (!predatesAcceptance(record)) {
-            lostWrites = lostWrites.or(() -> Optional.ofNullable(record.lostWrites()));
+        if (lostWrites == null && !predatesAcceptance(record)) {
+            lostWrites = record.lostWrites();
         }
-        if (localId.equals(Optional.of(id)) && isStartupChecked()) {
-            if (!invocationId.equals(Optional.ofNullable(record.invocationId()))) {
+        if (id.equals(localId) && isStartupChecked()) {
+            if (!Objects.equals(invocationId, record.invocationId())) {
                 checkForRollback(record.localMark());
             }
             localMark = localMark.merge(record.localMark());
@@ -797,20 +777,19 @@ public final class RollbackDetector implements AutoCloseable {
         return generation(record) < acceptedGeneration();
     }
 
-    /** Whether the start of the newest run has been evaluated, as far as possible. */
+    /** Returns whether the latest invocation has been checked for a rollback. */
     private boolean isStartupChecked() {
-        return startup.filter(currentStartup -> invocationId.equals(Optional.of(currentStartup.invocationId())))
-                .isPresent();
+        return startup != null && startup.invocationId().equals(invocationId);
     }
 
     /**
-     * Writes evidence at once, but a higher mark only from time to time, and never before it was compared with the mark
-     * that is already in etcd.
+     * Publishes findings immediately, and a higher mark periodically, but never before it was compared with the mark
+     * already in etcd.
      */
-    private void publish(PersistedState published, Optional<KeyValue> localEntry, EtcdFailover etcd)
+    private void publish(PersistedState published, @Nullable KeyValue localEntry, EtcdFailover etcd)
             throws EtcdException {
         PersistedState current = isStartupChecked()
-                ? snapshot(invocationId.orElse(null), localMark)
+                ? snapshot(invocationId, localMark)
                 : snapshot(published.invocationId(), published.localMark());
         boolean findingsChanged = !current.rollbacks().equals(published.rollbacks())
                 || !Objects.equals(current.lostWrites(), published.lostWrites())
@@ -822,31 +801,31 @@ public final class RollbackDetector implements AutoCloseable {
             return;
         }
         nextPublish = time.after(PUBLISH_INTERVAL);
-        String key = keyPrefix + localId.orElseThrow().hex();
-        Transaction guard = localEntry
-                .map(entry -> Transaction.begin().ifModifiedAt(key, entry.modRevision()))
-                .orElseGet(() -> Transaction.begin().ifAbsent(key));
-        // If another write came first, the next check tries again, based on the new record.
+        String key = keyPrefix + Objects.requireNonNull(localId).hex();
+        Transaction guard = localEntry == null
+                ? Transaction.begin().ifAbsent(key)
+                : Transaction.begin().ifModifiedAt(key, localEntry.modRevision());
+        // On a conflict, the next check retries with the new record.
         etcd.commit(guard.put(key, VersionedJson.write(current)), REQUEST_TIMEOUT);
     }
 
     private PersistedState snapshot(@Nullable String checkedInvocationId, Mark mark) {
         return new PersistedState(
                 clusterId,
-                localId.map(MemberId::hex).orElse(null),
+                localId == null ? null : localId.hex(),
                 checkedInvocationId,
                 mark,
                 clusterMark,
                 List.copyOf(rollbacks.values()),
-                lostWrites.orElse(null),
-                acceptance.orElse(null));
+                lostWrites,
+                acceptance);
     }
 
-    /** Saves at every check, so that nothing remains to be written when the agent ends: its disk may hang. */
+    /** Saves the state. Called on every check rather than at shutdown, when the disk may hang. */
     private void save() {
-        PersistedState current = snapshot(invocationId.orElse(null), localMark);
+        PersistedState current = snapshot(invocationId, localMark);
         state = current;
-        if (!current.equals(savedState) && file.write(current, "may not notice that a member was rolled back")) {
+        if (!current.equals(savedState) && file.write(current, "After a restart, the agent may miss a rollback.")) {
             savedState = current;
         }
     }
@@ -857,6 +836,8 @@ public final class RollbackDetector implements AutoCloseable {
 
     @Override
     public void close() {
-        loop.ifPresent(Loop::close);
+        if (loop != null) {
+            loop.close();
+        }
     }
 }

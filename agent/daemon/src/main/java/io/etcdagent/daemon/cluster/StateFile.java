@@ -3,6 +3,7 @@ package io.etcdagent.daemon.cluster;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.time.DedupLogger;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Optional;
@@ -11,10 +12,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A file in which this agent remembers something. No such file is important enough to keep the agent from starting, so
- * one that it cannot understand is moved aside and counts as missing.
+ * A JSON file of agent state. None of these files is essential for startup, so an unreadable one is moved aside and
+ * treated as missing.
  *
- * @param <T> the content; a public record, because its fields are inspected one by one
+ * @param <T> the content type, which must be a public record because its fields are validated by reflection
  */
 final class StateFile<T extends Record> {
 
@@ -22,18 +23,11 @@ final class StateFile<T extends Record> {
 
     private final AtomicFile file;
     private final Class<T> type;
-    private final String description;
+    private final DedupLogger writeLog = new DedupLogger(log);
 
-    /**
-     * The last failure that was logged. Callers try again every few seconds, and the journal may be on the same disk.
-     */
-    private String lastFailure = "";
-
-    /** @param description the content as it is called in a message: {@code a member list} */
-    StateFile(Path path, Class<T> type, String description) {
+    StateFile(Path path, Class<T> type) {
         this.file = new AtomicFile(path);
         this.type = type;
-        this.description = description;
     }
 
     Path path() {
@@ -41,46 +35,42 @@ final class StateFile<T extends Record> {
     }
 
     /**
-     * The content; empty if there is no file, or if this agent cannot read it.
+     * Returns the parsed content, or empty if the file is missing or unreadable.
      *
-     * @param parser may throw any {@link RuntimeException} if the content is not from this agent
+     * @param parser may throw any {@link RuntimeException} on invalid content
      */
     <R> Optional<R> read(Function<T, R> parser) {
         try {
             Optional<String> text = file.read();
             return text.isEmpty()
                     ? Optional.empty()
-                    : Optional.of(parser.apply(VersionedJson.read(text.get(), type, "it")));
+                    : Optional.of(parser.apply(VersionedJson.read(text.get(), type, "the file")));
         } catch (IOException | CoordinationException | RuntimeException e) {
-            // For text that is not ours, URIs, numbers and dates each throw a different exception.
-            log.warn("{} is not {} that this agent can read: {}", path(), description, e.toString());
+            // Invalid URIs, numbers and dates each throw a different runtime exception.
+            log.warn("Cannot read {}: {}", path(), e.toString());
             moveAside("unreadable");
             return Optional.empty();
         }
     }
 
     /**
-     * Replaces the content. A failure is only logged, because a full or read-only disk must not keep anybody from
-     * seeing the cluster's state.
+     * Replaces the content. Failures are only logged, so that health reporting keeps working on a full or read-only
+     * disk.
      *
-     * @param consequence what this agent may do after a restart because the content is missing
-     * @return whether the content was written
+     * @param consequence a sentence for the log that describes the effect of a failed write
+     * @return whether the write succeeded
      */
     boolean write(T content, String consequence) {
         try {
             file.write(VersionedJson.write(content));
-            lastFailure = "";
+            writeLog.reset();
             return true;
         } catch (IOException e) {
-            if (!e.toString().equals(lastFailure)) {
-                lastFailure = e.toString();
-                log.warn(
-                        "{} could not be written; after a restart this agent {} (check df and the directory's owner):"
-                                + " {}",
-                        path(),
-                        consequence,
-                        lastFailure);
-            }
+            writeLog.warn(
+                    "Cannot write {}: {}. {} Check the free space and the directory's owner.",
+                    path(),
+                    e.toString(),
+                    consequence);
             return false;
         }
     }
@@ -88,9 +78,9 @@ final class StateFile<T extends Record> {
     /** Renames the file, so that the next write creates a new one. */
     void moveAside(String suffix) {
         try {
-            log.warn("{} is now {}", path(), file.moveAside(suffix));
+            log.warn("Moved {} to {}", path(), file.moveAside(suffix));
         } catch (IOException e) {
-            log.warn("{} cannot be moved aside: {}", path(), e.toString());
+            log.warn("Cannot move {} aside: {}", path(), e.toString());
         }
     }
 }

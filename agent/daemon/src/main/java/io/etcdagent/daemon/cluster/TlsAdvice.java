@@ -7,20 +7,18 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 
-/**
- * Explains failed TLS handshakes with members, for health reports, gates and diagnoses alike.
- */
+/** The cause and remedy of failed TLS handshakes with members, shared by health reports, gates and diagnoses. */
 public record TlsAdvice(TlsFailure failure, String cause) {
 
-    /** etcd reloads certificates and keys at each handshake, but its CA files only at startup (etcd issue 11555). */
+    /** etcd reloads certificates and keys on every handshake, but CA files only at startup (etcd issue 11555). */
     public static final String CA_ROTATION_STEPS =
-            "A new CA takes three rounds, each on all hosts: add it to the CA files,"
-                    + " then etcd-agentctl rolling-restart; install the new certificates; remove the old CA, then"
+            "To rotate a CA, complete each step on all hosts: (1) add the new CA to the CA files and run"
+                    + " etcd-agentctl rolling-restart, (2) install the new certificates, (3) remove the old CA and run"
                     + " etcd-agentctl rolling-restart";
 
     /**
-     * Explains the failure that comes first in {@link TlsFailure}. A restart is thus only advised if the certificates on
-     * all hosts fit this node's CA file.
+     * Explains the failure that is declared first in {@link TlsFailure}. As a result, a restart is advised only if the
+     * certificates on all hosts match this node's CA file.
      *
      * @param port {@code client} or {@code peer}
      */
@@ -36,41 +34,41 @@ public record TlsAdvice(TlsFailure failure, String cause) {
         });
     }
 
-    /** Why members accept no new client connection; empty if no handshake failed. */
+    /** Returns advice on failed client handshakes, if any. */
     public static Optional<TlsAdvice> forClients(ClusterView cluster) {
         return of(cluster.clientTlsFailures(), "client");
     }
 
-    /** Why this node's member could not reconnect to its peers; empty if no handshake failed. */
+    /** Returns advice on failed peer handshakes, if any. */
     public static Optional<TlsAdvice> forPeers(ClusterView cluster) {
         return of(cluster.peerTlsFailures(), "peer");
     }
 
     private static String cause(TlsFailure failure) {
         return switch (failure) {
-            case SERVER_EXPIRED -> "the certificate there has expired, or is not valid yet";
-            case SERVER_UNTRUSTED -> "the certificate there is not signed by a CA in this node's CA file";
-            case SERVER_INVALID -> "the certificate there is not valid for the URL";
+            case SERVER_EXPIRED -> "the server certificate has expired or is not yet valid";
+            case SERVER_UNTRUSTED -> "the server certificate is not signed by a CA in this node's CA file";
+            case SERVER_INVALID -> "the server certificate is not valid for the URL";
             case CLIENT_REJECTED -> "etcd rejects this node's certificate";
-            case STALE_CA -> "the running etcd trusts another CA than the one on disk, which it reads only at startup";
-            case NOT_TLS -> "etcd does not use TLS there";
+            case STALE_CA -> "the CA file has changed, but etcd loads it only at startup";
+            case NOT_TLS -> "the endpoint does not use TLS";
         };
     }
 
-    /** What to do, with the commands. */
+    /** Returns the remedy, including the commands to run. */
     public String remedy(String unit) {
         return switch (failure) {
             case SERVER_EXPIRED ->
-                "Check the clocks, and renew the certificate with the same CA; etcd reloads it without a restart";
+                "Check the clocks, then renew the certificate with the same CA. etcd reloads it without a restart";
             case SERVER_UNTRUSTED, CLIENT_REJECTED ->
-                "On each host, check the files that etcd-agent --check-config lists: openssl verify -CAfile CA CERT."
-                        + " Put back the previous files where they were replaced. " + CA_ROTATION_STEPS;
+                "On each host, verify the files listed by etcd-agent --check-config: openssl verify -CAfile CA CERT."
+                        + " Restore any files that were replaced. " + CA_ROTATION_STEPS;
             case SERVER_INVALID ->
-                "Renew it with every name and address of its member; etcd reloads it without a restart";
+                "Reissue the certificate with all names and addresses of the member. etcd reloads it without a restart";
             case STALE_CA ->
-                "With a short outage: on all those hosts at once, systemctl restart " + unit
-                        + ". Without one: put back the previous CA, certificates and keys. " + CA_ROTATION_STEPS;
-            case NOT_TLS -> "Compare its listen and advertise URLs: etcd-agent --check-config";
+                "If a short outage is acceptable, run on all affected hosts at once: systemctl restart " + unit
+                        + ". Otherwise, restore the previous CA, certificates and keys. " + CA_ROTATION_STEPS;
+            case NOT_TLS -> "Compare the listen and advertise URLs: etcd-agent --check-config";
         };
     }
 }

@@ -22,12 +22,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects that somebody other than this agent stopped or restarted etcd on this node. It compares the run of etcd at
- * each check with the previous one, and with what this agent did itself. The last run is kept on disk, so that a new
- * agent also detects what happened while none was running.
+ * Detects stops and restarts of the local etcd that this agent did not cause, by comparing each check's invocation with
+ * the previous one and with the agent's last operation. The last invocation is persisted, so changes during the agent's
+ * downtime are detected too.
  *
- * <p>Such a change is shown for a day by the wall clock: for longer if the clock is set back, and not as long if it is
- * set forward.
+ * <p>A change is reported for one day of wall-clock time, so clock adjustments extend or shorten that period.
  *
  * <p>Not thread-safe.
  */
@@ -37,19 +36,19 @@ public final class UnitHistory {
 
     private static final Duration CHANGE_RETENTION = Duration.ofHours(24);
 
-    /** A change is not logged if the last one of its kind is more recent: etcd may keep exiting. */
+    /** Rate limit for logging changes of the same kind, since etcd may be in a crash loop. */
     private static final Duration MIN_LOG_INTERVAL = Duration.ofMinutes(1);
 
-    /** Identifies the present boot of this machine. */
+    /** Supplies the ID of the current boot. */
     public interface BootIdSource {
         String id() throws IOException;
     }
 
     /**
-     * This agent's last operation according to its journal. It shows which stops and starts were the agent's own.
+     * The agent's last operation according to its checkpoint, used to recognize the agent's own stops and starts.
      *
-     * @param phase the phase that the operation was about to begin, or began last
-     * @param stoppedInvocation the run of etcd that the operation was to stop; empty if it was to stop none
+     * @param phase the last phase that was checkpointed
+     * @param stoppedInvocation the etcd invocation that the operation was going to stop, if any
      */
     public record LastOperation(
             String operation,
@@ -58,19 +57,19 @@ public final class UnitHistory {
             Phase phase,
             Optional<String> stoppedInvocation) {
 
-        /** Whether this is an explicit stop that was carried out and keeps etcd down. */
+        /** Returns whether this is a completed explicit stop that keeps etcd down. */
         public boolean keepsMemberDown() {
             return state == OperationState.RUNNING && kind == OperationKind.STOP && phase == Phase.HOOK;
         }
 
-        /** Whether the operation may be stopping or starting etcd now. */
+        /** Returns whether the operation may currently be stopping or starting etcd. */
         boolean isControllingUnit() {
             return state == OperationState.RUNNING && PhaseRules.mayHaveStoppedEtcd(kind, phase) && !keepsMemberDown();
         }
 
         /**
-         * Whether the operation ended that run of etcd. An operation that was refused, cancelled or failed at the last
-         * check before the stop did not: the journal already has the phase of the stop, but etcd kept running.
+         * Returns whether the operation stopped the given invocation. If it was refused, canceled or failed at the
+         * final check, the checkpoint already shows the stop phase although etcd kept running.
          */
         public boolean hasStopped(Optional<String> invocationId) {
             boolean undone =
@@ -82,7 +81,7 @@ public final class UnitHistory {
         }
 
         /**
-         * Whether the operation also started the first run after that one. A stop starts nothing, unless it went wrong.
+         * Returns whether the operation also started the next invocation. An explicit stop does so only if it failed.
          */
         boolean hasRestarted(Optional<String> invocationId) {
             return (kind != OperationKind.STOP || PhaseRules.hasReachedStart(kind, phase)) && hasStopped(invocationId);
@@ -90,64 +89,54 @@ public final class UnitHistory {
     }
 
     /**
-     * The newest run of etcd that was seen, whether or not it has ended.
+     * The latest observed etcd invocation.
      *
-     * @param bootId the boot of the machine during which the run was seen
-     * @param id the unit's name for the run; absent while none is known
-     * @param running whether the run was still going on
+     * @param id systemd's invocation ID, or null if it is unknown
      */
     @Json
     public record Invocation(String bootId, @Nullable String id, boolean running) {
 
         /**
-         * What happened between this check and a later one without this agent's doing. If it is unclear who caused a
-         * change, it counts as foreign: one report too many is better than one too few.
+         * Returns the external change between this observation and a later one. A change of unclear origin counts as
+         * external, because a false positive is preferable to a missed change.
          *
-         * <p>Many things can happen between two checks, but only the outcomes are compared. While an operation is past
-         * its stop, only a reboot counts as foreign: the operation stops and starts etcd itself, perhaps more than
-         * once, and reports the result. While the operation's step runs with etcd down, not even a reboot counts,
-         * because the step may have caused it.
+         * <p>Only the two end states are compared. Once an operation has reached its stop phase, only a reboot counts
+         * as external, because the operation may stop and start etcd several times and reports the result itself. While
+         * its hook is running, a reboot does not count either, because the hook may have caused it.
          *
-         * @param startPending whether this agent was about to start etcd, outside of any operation, at this check
-         * @param lastOperation this agent's last operation, read after the later check: if it were read before, a stop that the
-         *     check shows could be missing
+         * @param startPending whether the agent was about to start etcd outside an operation at this observation
+         * @param lastOperation must be read after the later observation, or a stop shown by that observation could be
+         *     missing
          */
         Optional<ExternalChangeKind> externalChange(
                 Invocation current, boolean startPending, Optional<LastOperation> lastOperation) {
+            LastOperation operation = lastOperation.orElse(null);
+            boolean controllingUnit = operation != null && operation.isControllingUnit();
             if (!bootId.equals(current.bootId)) {
-                boolean causedByAgent = lastOperation
-                        .filter(operation -> operation.isControllingUnit() && operation.phase() == Phase.HOOK)
-                        .isPresent();
+                boolean causedByAgent = controllingUnit && operation != null && operation.phase() == Phase.HOOK;
                 return !causedByAgent && (running || current.running)
                         ? Optional.of(ExternalChangeKind.REBOOTED)
                         : Optional.empty();
             }
-            if (lastOperation.filter(LastOperation::isControllingUnit).isPresent()) {
+            if (controllingUnit) {
                 return Optional.empty();
             }
             Optional<String> invocationId = Optional.ofNullable(id);
             boolean sameInvocation = Objects.equals(id, current.id);
             if (current.running) {
-                boolean causedByAgent = startPending
-                        || lastOperation
-                                .filter(operation -> operation.hasRestarted(invocationId))
-                                .isPresent();
+                boolean causedByAgent = startPending || (operation != null && operation.hasRestarted(invocationId));
                 return sameInvocation || causedByAgent ? Optional.empty() : Optional.of(ExternalChangeKind.RESTARTED);
             }
-            boolean causedByAgent = !running
-                    || lastOperation
-                            .filter(operation -> operation.hasStopped(invocationId))
-                            .isPresent();
-            // This includes a run that began and ended between the two checks: whoever started it, this agent did not
-            // end it.
+            boolean causedByAgent = !running || (operation != null && operation.hasStopped(invocationId));
+            // An invocation that both started and ended between the observations was not stopped by this agent.
             return sameInvocation && causedByAgent ? Optional.empty() : Optional.of(ExternalChangeKind.STOPPED);
         }
     }
 
     /**
-     * The file {@code runs.json}.
+     * The content of {@code invocations.json}.
      *
-     * @param externalChange absent if there is no change left to show
+     * @param externalChange null if there is no recent change
      */
     @Json
     public record PersistedHistory(
@@ -160,15 +149,14 @@ public final class UnitHistory {
     private final Supplier<Optional<LastOperation>> lastOperationSource;
     private final Time time;
 
-    private Optional<PersistedHistory> last;
+    private @Nullable PersistedHistory last;
     private boolean startPending;
 
     /**
-     * Reads what was remembered in a directory. A file that this agent cannot understand is moved aside and counts as
-     * missing.
+     * Loads the history from the state directory. An unreadable file is moved aside and treated as missing.
      *
-     * @param cache names the local member in messages
-     * @param lastOperationSource returns this agent's newest operation; empty also if that is unknown
+     * @param cache provides the local member's name for messages
+     * @param lastOperationSource supplies the agent's last operation, or empty if there is none or it is unknown
      */
     public UnitHistory(
             Path stateDirectory,
@@ -177,31 +165,30 @@ public final class UnitHistory {
             BootIdSource boot,
             Supplier<Optional<LastOperation>> lastOperationSource,
             Time time) {
-        this.file =
-                new StateFile<>(stateDirectory.resolve("runs.json"), PersistedHistory.class, "a record of etcd's runs");
+        this.file = new StateFile<>(stateDirectory.resolve("invocations.json"), PersistedHistory.class);
         this.identity = identity;
         this.memberLabel = cache::localLabel;
         this.boot = boot;
         this.lastOperationSource = lastOperationSource;
         this.time = time;
-        this.last = file.read(UnitHistory::validate);
+        this.last = file.read(UnitHistory::validate).orElse(null);
     }
 
-    private static PersistedHistory validate(PersistedHistory stored) {
-        Optional.ofNullable(stored.externalChange()).ifPresent(UnitHistory::detectedAt);
-        return stored;
+    private static PersistedHistory validate(PersistedHistory history) {
+        Optional.ofNullable(history.externalChange()).ifPresent(UnitHistory::detectedAt);
+        return history;
     }
 
     private static Instant detectedAt(ExternalChange change) {
         return Instant.parse(change.detectedAt());
     }
 
-    /** The newest foreign change that is still shown, as of the last check. */
+    /** Returns the latest external change, unless it had expired at the last update. */
     Optional<ExternalChange> externalChange() {
-        return last.flatMap(stored -> Optional.ofNullable(stored.externalChange()));
+        return Optional.ofNullable(last).map(PersistedHistory::externalChange);
     }
 
-    /** Compares the unit's state with the one at the previous check. */
+    /** Compares the unit's state with that of the previous update. */
     public void update(UnitState state) {
         Invocation current = toInvocation(state).orElse(null);
         if (current == null) {
@@ -209,30 +196,31 @@ public final class UnitHistory {
         }
         Optional<LastOperation> lastOperation = lastOperationSource.get();
         Instant cutoff = time.now().minus(CHANGE_RETENTION);
-        Optional<ExternalChange> change = last.flatMap(
-                        previous -> previous.invocation().externalChange(current, startPending, lastOperation))
-                .map(this::report)
-                .or(() ->
-                        externalChange().filter(previous -> detectedAt(previous).isAfter(cutoff)));
+        Optional<ExternalChangeKind> kind = last == null
+                ? Optional.empty()
+                : last.invocation().externalChange(current, startPending, lastOperation);
+        Optional<ExternalChange> change = kind.isPresent()
+                ? Optional.of(report(kind.get()))
+                : externalChange().filter(previous -> detectedAt(previous).isAfter(cutoff));
         startPending &= !current.running();
         PersistedHistory history = new PersistedHistory(current, change.orElse(null));
-        if (!last.equals(Optional.of(history))) {
-            last = Optional.of(history);
-            file.write(history, "may report a change twice, or its own as somebody else's");
+        if (!history.equals(last)) {
+            last = history;
+            file.write(history, "After a restart, the agent may report a spurious external change.");
         }
     }
 
     /**
-     * Notes that this agent is about to start an etcd that is down, outside of any operation.
+     * Records that the agent is about to start etcd outside an operation.
      *
-     * @param downState the state before the start, which may itself be a foreign change
+     * @param downState the state before the start, which may itself reveal an external change
      */
     public void aboutToStart(UnitState downState) {
         update(downState);
         startPending = true;
     }
 
-    /** The run that a state shows; empty if there is nothing to compare. */
+    /** Returns the invocation that the state describes, or empty if it cannot be determined. */
     private Optional<Invocation> toInvocation(UnitState state) {
         if (state.activeState() == UnitState.ActiveState.UNKNOWN) {
             return Optional.empty();
@@ -240,16 +228,15 @@ public final class UnitHistory {
         try {
             String bootId = boot.id();
             if (!state.isDown()) {
-                return state.invocationId().map(invocationId -> new Invocation(bootId, invocationId, true));
+                return state.invocationId().map(id -> new Invocation(bootId, id, true));
             }
-            // systemd forgets the invocation of a unit that is down and that nothing refers to.
-            Optional<String> previousId = last.map(PersistedHistory::invocation)
-                    .filter(previous -> previous.bootId().equals(bootId))
-                    .map(Invocation::id);
-            return Optional.of(new Invocation(
-                    bootId, state.invocationId().or(() -> previousId).orElse(null), false));
+            // systemd discards the invocation ID of an inactive, unreferenced unit.
+            String previousId = last != null && last.invocation().bootId().equals(bootId)
+                    ? last.invocation().id()
+                    : null;
+            return Optional.of(new Invocation(bootId, state.invocationId().orElse(previousId), false));
         } catch (IOException e) {
-            log.debug("The boot id cannot be read, so nothing is compared: {}", e.toString());
+            log.debug("Cannot read the boot ID: {}", e.toString());
             return Optional.empty();
         }
     }
@@ -257,17 +244,18 @@ public final class UnitHistory {
     private ExternalChange report(ExternalChangeKind kind) {
         String subject = identity.unitName() + " of " + memberLabel.get() + " on " + identity.host();
         String message = switch (kind) {
-            case REBOOTED -> subject + " was stopped by a reboot of the host, not by this agent";
+            case REBOOTED -> subject + " was stopped by a host reboot";
             case RESTARTED ->
-                subject + " was restarted, but not by this agent: by hand, by a package, or because etcd exited";
-            case STOPPED -> subject + " was stopped or exited, but not by this agent";
+                subject + " was restarted outside the agent (manually, by a package, or after etcd exited)";
+            case STOPPED -> subject + " exited or was stopped outside the agent";
         };
-        message += "; see: etcd-agentctl status; " + identity.manualCommands().log();
+        message += ". See: etcd-agentctl status; " + identity.manualCommands().log();
         Instant now = time.now();
-        if (externalChange()
-                .filter(previous ->
-                        previous.kind() == kind && detectedAt(previous).isAfter(now.minus(MIN_LOG_INTERVAL)))
-                .isEmpty()) {
+        ExternalChange previous = externalChange().orElse(null);
+        boolean recentlyLogged = previous != null
+                && previous.kind() == kind
+                && detectedAt(previous).isAfter(now.minus(MIN_LOG_INTERVAL));
+        if (!recentlyLogged) {
             log.warn("{}", message);
         }
         return new ExternalChange(kind, now.truncatedTo(ChronoUnit.SECONDS).toString(), message);

@@ -1,8 +1,8 @@
 /**
- * The state of the cluster's members and of the unit on this node. {@link HealthMonitor} checks both every few seconds,
- * and asks the members through {@link ClusterProbe}. The result of a check is a {@link HealthObservation}, which
- * contains a {@link ClusterView}. {@link HealthReporter} derives the verdicts of {@code etcd-agentctl health} from it.
- * The gates judge the result for themselves.
+ * Observes the cluster members and the local unit. {@link HealthMonitor} checks both periodically, querying the members
+ * through {@link ClusterProbe}. Each check produces a {@link HealthObservation} that contains a {@link ClusterView}.
+ * {@link HealthReporter} derives the verdicts of {@code etcd-agentctl health} from it, while gates evaluate it
+ * independently.
  */
 @NullMarked
 package io.etcdagent.daemon.cluster;

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.time.DedupLogger;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
@@ -14,23 +15,21 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Lists the members whose agent is alive. Each agent keeps its own entry in etcd under a lease. */
+/** The registry of live agents. Each agent maintains its own entry in etcd under a lease. */
 public final class AgentRegistry implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(AgentRegistry.class);
     private static final Duration LEASE_TTL = Duration.ofSeconds(30);
     private static final Duration RENEW_INTERVAL = Duration.ofSeconds(10);
 
-    /** The pause between rounds while this agent does not know its member yet, usually right after its start. */
+    /** The poll interval while the local member is unknown, which is usually only at startup. */
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(500);
 
-    /**
-     * The pause between rounds otherwise, and so the time until a replaced member is noticed. A new rollout waits
-     * longer than this for missing agents.
-     */
+    /** Bounds the time to notice a replaced member. A new rollout waits longer than this for missing agents. */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(3);
 
     private final SharedState etcd;
@@ -39,17 +38,17 @@ public final class AgentRegistry implements AutoCloseable {
     private final Supplier<Optional<AgentView>> localEntry;
     private final Time time;
     private final Loop loop;
+    private final DedupLogger errorLog = new DedupLogger(log);
 
-    // Written by the loop's thread and, after that has ended, by the thread that calls close().
-    private volatile Optional<LeaseId> lease = Optional.empty();
-    private Optional<String> registeredMemberId = Optional.empty();
+    // Written by the loop thread and, after it has stopped, by the thread that calls close().
+    private volatile @Nullable LeaseId lease;
+    private @Nullable String registeredMemberId;
     private Deadline nextRenewal;
-    private String lastFailure = "";
 
     /**
-     * Makes no call to etcd before {@link #start}.
+     * Creates a registry.
      *
-     * @param localEntry this agent's entry; empty while it does not know its member
+     * @param localEntry supplies this agent's entry, or empty while the local member is unknown
      */
     public AgentRegistry(
             SharedState etcd, Keys keys, Duration callTimeout, Supplier<Optional<AgentView>> localEntry, Time time) {
@@ -66,10 +65,10 @@ public final class AgentRegistry implements AutoCloseable {
         loop.start();
     }
 
-    /** The agents that are alive or died less than half a minute ago. Skips entries of other versions. */
+    /** Returns the agents whose lease has not expired. Entries in an unsupported format are skipped. */
     public List<AgentView> agents() throws CoordinationException {
-        List<KeyValue> entries = CoordinationException.call(
-                "the agents' registry cannot be read", () -> etcd.list(keys.agents(), callTimeout));
+        List<KeyValue> entries = CoordinationException.wrap(
+                "Cannot read the agent registry", () -> etcd.list(keys.agents(), callTimeout));
         List<AgentView> agents = new ArrayList<>();
         for (KeyValue entry : entries) {
             try {
@@ -81,14 +80,12 @@ public final class AgentRegistry implements AutoCloseable {
         return agents;
     }
 
-    /**
-     * The lease of this agent's entry, for other keys that must disappear with the agent; empty while there is none.
-     */
+    /** Returns the lease of this agent's entry, if registered, for other keys that must expire with the agent. */
     public Optional<LeaseId> lease() {
-        return lease;
+        return Optional.ofNullable(lease);
     }
 
-    /** How long ago the last round began. */
+    /** Returns the time since the last poll started. */
     public Duration timeSinceProgress() {
         return loop.timeSinceProgress();
     }
@@ -98,12 +95,10 @@ public final class AgentRegistry implements AutoCloseable {
         if (entry.isEmpty()) {
             return STARTUP_POLL_INTERVAL;
         }
-        if (registeredMemberId
-                .filter(member -> !member.equals(entry.get().memberId()))
-                .isPresent()) {
+        if (registeredMemberId != null && !registeredMemberId.equals(entry.get().memberId())) {
             unregister();
         }
-        if (lease.isEmpty() || nextRenewal.isExpired()) {
+        if (lease == null || nextRenewal.isExpired()) {
             register(entry.get());
         }
         return POLL_INTERVAL;
@@ -111,26 +106,22 @@ public final class AgentRegistry implements AutoCloseable {
 
     private void register(AgentView entry) {
         try {
-            if (lease.isEmpty() || !renewLease(lease.get())) {
-                lease = Optional.of(etcd.call(callTimeout, (member, timeout) -> member.grantLease(LEASE_TTL, timeout)));
+            LeaseId leaseId = lease;
+            if (leaseId == null || !renewLease(leaseId)) {
+                leaseId = etcd.call(callTimeout, (member, timeout) -> member.grantLease(LEASE_TTL, timeout));
+                lease = leaseId;
             }
-            LeaseId leaseId = lease.get();
             String key = keys.agent(MemberId.parse(entry.memberId()));
-            // Somebody may have deleted the entry. It is written only when necessary, because an etcd without space
-            // refuses writes.
-            if (etcd.get(key, callTimeout)
-                    .filter(existing -> existing.lease() == leaseId.value())
-                    .isEmpty()) {
+            // The entry may have been deleted. Write it only if necessary, because etcd rejects puts under NOSPACE.
+            Optional<KeyValue> existing = etcd.get(key, callTimeout);
+            if (existing.isEmpty() || existing.get().lease() != leaseId.value()) {
                 etcd.commit(Transaction.begin().put(key, VersionedJson.write(entry), leaseId), callTimeout);
             }
-            registeredMemberId = Optional.of(entry.memberId());
+            registeredMemberId = entry.memberId();
             nextRenewal = time.after(RENEW_INTERVAL);
-            lastFailure = "";
+            errorLog.reset();
         } catch (EtcdException e) {
-            if (!e.getMessage().equals(lastFailure)) {
-                lastFailure = e.getMessage();
-                log.info("not registered in etcd at the moment: {}", lastFailure);
-            }
+            errorLog.info("Cannot register the agent in etcd: {}", e.getMessage());
         }
     }
 
@@ -146,7 +137,7 @@ public final class AgentRegistry implements AutoCloseable {
         }
     }
 
-    /** Stops the loop and removes the entry, so that the other agents know at once that this one is gone. */
+    /** Stops the loop and removes the entry, so that the other agents do not have to wait for the lease to expire. */
     @Override
     public void close() {
         loop.close();
@@ -154,19 +145,19 @@ public final class AgentRegistry implements AutoCloseable {
     }
 
     private void unregister() {
-        if (lease.isEmpty()) {
+        LeaseId leaseId = lease;
+        if (leaseId == null) {
             return;
         }
-        LeaseId leaseId = lease.get();
-        lease = Optional.empty();
-        registeredMemberId = Optional.empty();
+        lease = null;
+        registeredMemberId = null;
         try {
             etcd.call(callTimeout, (member, timeout) -> {
                 member.revokeLease(leaseId, timeout);
                 return leaseId;
             });
         } catch (EtcdException e) {
-            log.info("this agent's entry expires with its lease, within {} s", LEASE_TTL.toSeconds());
+            log.info("Cannot unregister the agent. Its entry will expire within {} s", LEASE_TTL.toSeconds());
         }
     }
 }

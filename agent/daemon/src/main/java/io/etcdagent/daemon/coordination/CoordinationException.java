@@ -3,16 +3,12 @@ package io.etcdagent.daemon.coordination;
 import io.etcdagent.daemon.etcd.EtcdException;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The lock, the record or the registry could not be read or written, or this agent must not change what it found there.
- */
+/** Thrown when the agents' shared state in etcd cannot be read or written, or is in conflict with an update. */
 public sealed class CoordinationException extends Exception {
 
     private static final long serialVersionUID = 1;
 
-    /**
-     * This agent cannot understand a value in etcd or on disk: another version wrote it, or it is not an agent's value.
-     */
+    /** Thrown when a value in etcd or on disk is malformed or was written by an incompatible agent version. */
     public static final class UnsupportedFormatException extends CoordinationException {
 
         private static final long serialVersionUID = 1;
@@ -28,11 +24,11 @@ public sealed class CoordinationException extends Exception {
     }
 
     /**
-     * Makes a call to etcd and converts its failure.
+     * Runs a call to etcd and converts its exception.
      *
-     * @param message what could not be done; the message begins with it
+     * @param message describes the failed action. The cause is appended after a colon
      */
-    public static <T> T call(String message, EtcdCall<T> call) throws CoordinationException {
+    public static <T> T wrap(String message, EtcdCall<T> call) throws CoordinationException {
         try {
             return call.call();
         } catch (EtcdException e) {
@@ -48,7 +44,7 @@ public sealed class CoordinationException extends Exception {
         super(message, cause);
     }
 
-    /** For operators; never null. */
+    /** Returns the message, which is never null. */
     @Override
     public String getMessage() {
         String message = super.getMessage();

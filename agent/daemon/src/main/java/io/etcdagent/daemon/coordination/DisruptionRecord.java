@@ -10,21 +10,20 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * The key in etcd that says which member is down on purpose. There is only one, and while it exists no other agent
- * stops a member. It has no lease, because it must remain when its owner is paused, cut off or killed.
+ * The etcd key that records which member is down for maintenance. While it exists, no other agent stops a member. It
+ * has no lease, because it must survive when its owner is paused, partitioned or killed.
  *
- * <p>Each write has a condition, and the record is read afterwards to see whether the write took effect. A condition
- * can also fail because an earlier attempt of the same write succeeded and its answer was lost.
+ * <p>Every write is conditional and is followed by a read to determine its outcome, because a condition also fails if
+ * an earlier attempt of the same write succeeded but its response was lost.
  */
 public final class DisruptionRecord {
 
     /**
-     * Says which member may be down or unresponsive on purpose. An operation that waits for the restart lock also
-     * writes this into its place in the queue.
+     * Describes planned downtime of a member. Also used as the value of an operation's key in the restart lock queue.
      *
      * @param operation the ID of the operation that owns the record
-     * @param phase the phase that the operation was about to begin
-     * @param since ISO 8601, for people
+     * @param phase the phase that the operation was about to start
+     * @param since an ISO 8601 timestamp, for display only
      */
     @Json
     public record Disruption(
@@ -44,45 +43,38 @@ public final class DisruptionRecord {
                     operation, kind, clusterId, memberId, memberName, host, next, reason, requestedBy, since);
         }
 
-        /** Whether an explicit stop may have been carried out and no start has ended it. */
+        /** Returns whether an explicit stop may have taken effect and has not been ended by a start. */
         public boolean keepsMemberDown() {
             return kind == OperationKind.STOP && PhaseRules.needsExplicitStart(kind, phase);
         }
 
-        /**
-         * Whether this belongs to a defragmentation, which never stops etcd: if the member is down, the agent did not
-         * stop it.
-         */
+        /** Returns whether this is a defragmentation, which never stops etcd. */
         public boolean leavesEtcdRunning() {
             return kind == OperationKind.DEFRAGMENT;
         }
 
-        /** Describes in one line which member is down, since when, why, and who requested it. */
+        /** Returns a one-line description that names the member, the operation and the requester. */
         public String describe() {
-            return memberName + " (" + memberId + ") on " + host + describeState() + since
-                    + ", phase "
-                    + phase.wireName() + ", requested by " + requestedBy + (reason.isEmpty() ? "" : ": " + reason)
-                    + " (operation " + operation + ")";
+            return memberName + " (" + memberId + ") on " + host + " " + describeState() + " (since " + since
+                    + ", operation " + operation + ", phase " + phase.wireName() + ", requested by " + requestedBy
+                    + (reason.isEmpty() ? "" : ": " + reason) + ")";
         }
 
         private String describeState() {
             if (leavesEtcdRunning()) {
-                return " may not answer because of a defragmentation since ";
+                return "may be unresponsive during defragmentation";
             }
             if (kind == OperationKind.REBOOT_LOCK) {
-                return " may have been down for a reboot since ";
+                return "may be down for a reboot";
             }
-            return keepsMemberDown()
-                    ? " has been kept down on purpose since "
-                    : " may have been down on purpose since ";
+            return keepsMemberDown() ? "is stopped for maintenance" : "may be down for maintenance";
         }
     }
 
     /**
-     * The record as it was read.
+     * A disruption with its etcd revisions.
      *
-     * @param token its create revision, which distinguishes it from any other record
-     * @param modRevision the revision of its newest write
+     * @param token the create revision, which uniquely identifies this record
      */
     public record StoredDisruption(Disruption disruption, long token, long modRevision) {
 
@@ -101,76 +93,76 @@ public final class DisruptionRecord {
         this.callTimeout = callTimeout;
     }
 
-    /** Reads the record; empty if there is none. Throws if this agent cannot understand it. */
+    /**
+     * Reads the record, if there is one.
+     *
+     * @throws CoordinationException if the read fails or the record's format is unsupported
+     */
     public Optional<StoredDisruption> read() throws CoordinationException {
-        String description = "the disruption record " + keys.disruption();
-        Optional<KeyValue> entry = CoordinationException.call(
-                description + " cannot be read", () -> etcd.get(keys.disruption(), callTimeout));
+        Optional<KeyValue> entry = CoordinationException.wrap(
+                "Cannot read the disruption record " + keys.disruption(),
+                () -> etcd.get(keys.disruption(), callTimeout));
         if (entry.isEmpty()) {
             return Optional.empty();
         }
         KeyValue keyValue = entry.get();
-        Disruption disruption = VersionedJson.readStrict(keyValue.value(), Disruption.class, description);
+        Disruption disruption = VersionedJson.readStrict(
+                keyValue.value(), Disruption.class, "The disruption record " + keys.disruption());
         return Optional.of(new StoredDisruption(disruption, keyValue.createRevision(), keyValue.modRevision()));
     }
 
     /**
-     * Writes the record, in a transaction that succeeds only if this operation still has its place in the queue for the
-     * restart lock, and if there is no record yet.
+     * Creates the record, in a transaction that requires that the lock key still exists and that there is no record
+     * yet.
      *
-     * @throws CoordinationException if it was not written, or if that is not known
+     * @throws CoordinationException if the record was not created, or the outcome is unknown
      */
     public StoredDisruption create(RestartLock.LockKey lockKey, Disruption disruption) throws CoordinationException {
         Transaction guard = Transaction.begin()
                 .ifCreatedAt(lockKey.key(), lockKey.createRevision())
                 .ifAbsent(keys.disruption());
-        StoredDisruption current = write(guard, disruption, "written")
-                .orElseThrow(() -> new CoordinationException(
-                        "the disruption record was not written: the restart lock was lost; nothing was stopped"));
+        StoredDisruption current = write(guard, disruption, "create")
+                .orElseThrow(() ->
+                        new CoordinationException("Cannot create the disruption record: the restart lock was lost"));
         if (!current.isOwnedBy(disruption)) {
-            throw new CoordinationException("there is another disruption record: "
-                    + current.disruption().describe() + "; nothing was stopped");
+            throw new CoordinationException(
+                    "Another disruption record exists: " + current.disruption().describe());
         }
         return current;
     }
 
-    /** Writes the next phase into our record, unless somebody has changed it since our last write. */
+    /** Updates the record's phase, unless the record has been modified since it was last read. */
     public StoredDisruption advance(StoredDisruption owned, Phase next) throws CoordinationException {
-        StoredDisruption current = write(ifUnchanged(owned), owned.disruption().withPhase(next), "updated")
+        StoredDisruption current = write(ifUnchanged(owned), owned.disruption().withPhase(next), "update")
                 .filter(stored -> stored.token() == owned.token())
                 .orElseThrow(() -> removedException(owned));
         if (current.disruption().phase() != next) {
-            throw modifiedException(owned, "");
+            throw modifiedException(owned);
         }
         return current;
     }
 
-    /**
-     * Gives the record to another operation on the same member, so that there is no moment without a record. Its token
-     * stays the same.
-     */
+    /** Atomically transfers the record to another operation on the same member. The token is unchanged. */
     public StoredDisruption takeOver(StoredDisruption previous, Disruption disruption) throws CoordinationException {
-        return write(ifUnchanged(previous), disruption, "taken over")
+        return write(ifUnchanged(previous), disruption, "take over")
                 .filter(stored -> stored.isOwnedBy(disruption))
-                .orElseThrow(() -> modifiedException(previous, ", so it was not taken over"));
+                .orElseThrow(() -> modifiedException(previous));
     }
 
     /**
-     * Reads our record again. A write without an answer may have taken effect, and then its revision is newer than the
-     * one that we know.
+     * Reads an owned record again. Use this after a write with an unknown outcome, which may have changed its revision.
      */
     public StoredDisruption reread(StoredDisruption owned) throws CoordinationException {
         return read().filter(current -> current.token() == owned.token()).orElseThrow(() -> removedException(owned));
     }
 
-    /** Removes the record with that token. No effect if it is gone. */
+    /** Deletes the record with the given token, if it still exists. */
     public void clear(long token) throws CoordinationException {
         Transaction removal =
                 Transaction.begin().ifCreatedAt(keys.disruption(), token).delete(keys.disruption());
-        if (commit(removal, "removed")
-                .filter(remaining -> remaining.token() == token)
-                .isPresent()) {
-            throw new CoordinationException("the disruption record " + keys.disruption() + " was not removed");
+        Optional<StoredDisruption> remaining = commit(removal, "delete");
+        if (remaining.isPresent() && remaining.get().token() == token) {
+            throw new CoordinationException("The disruption record " + keys.disruption() + " was not deleted");
         }
     }
 
@@ -185,18 +177,18 @@ public final class DisruptionRecord {
 
     /** Commits the transaction, then reads the record. */
     private Optional<StoredDisruption> commit(Transaction transaction, String action) throws CoordinationException {
-        CoordinationException.call(
-                "the disruption record could not be " + action, () -> etcd.commit(transaction, callTimeout));
+        CoordinationException.wrap(
+                "Cannot " + action + " the disruption record", () -> etcd.commit(transaction, callTimeout));
         return read();
     }
 
     private static CoordinationException removedException(StoredDisruption owned) {
-        return new CoordinationException("the disruption record of operation "
-                + owned.disruption().operation() + " is gone: somebody removed it");
+        return new CoordinationException(
+                "The disruption record of operation " + owned.disruption().operation() + " was deleted externally");
     }
 
-    private static CoordinationException modifiedException(StoredDisruption expected, String more) {
-        return new CoordinationException("the disruption record of operation "
-                + expected.disruption().operation() + " was changed by somebody else" + more);
+    private static CoordinationException modifiedException(StoredDisruption expected) {
+        return new CoordinationException("The disruption record of operation "
+                + expected.disruption().operation() + " was modified concurrently");
     }
 }

@@ -4,29 +4,30 @@ import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.etcd.MemberId;
 
 /**
- * The keys in etcd under which the agents of a cluster keep what they share.
+ * The layout of the agents' keys in etcd.
  *
- * @param prefix begins with a slash and does not end with one
+ * @param prefix must start with a slash and must not end with one
  */
 public record Keys(String prefix) {
 
     public Keys {
         if (!prefix.startsWith("/") || prefix.endsWith("/")) {
-            throw new IllegalArgumentException("the prefix must begin with a slash and not end with one: " + prefix);
+            throw new IllegalArgumentException(
+                    "The prefix must start with a slash and must not end with one: " + prefix);
         }
     }
 
-    /** The name of the restart lock for {@code etcdctl lock}. */
+    /** Returns the name of the restart lock, as passed to {@code etcdctl lock}. */
     public String restartLockName() {
         return prefix + "/lock/restart";
     }
 
-    /** The prefix of the keys in the queue for the restart lock. The oldest key holds the lock. */
+    /** Returns the prefix of the restart lock's queue. The oldest key holds the lock. */
     public String restartLockQueue() {
         return restartLockName() + "/";
     }
 
-    /** The key in that queue for a lease, the same that {@code etcdctl lock} would create. */
+    /** Returns the queue key for a lease, named as {@code etcdctl lock} would name it. */
     public String restartLockKey(LeaseId lease) {
         return restartLockQueue() + lease.hex();
     }
@@ -43,14 +44,12 @@ public record Keys(String prefix) {
         return agents() + member.hex();
     }
 
-    /**
-     * The prefix of one key for each member: how far its log certainly reached on disk, and whether it was rolled back.
-     */
+    /** Returns the prefix of the per-member records of high-water marks and rollbacks. */
     public String highWaterMarks() {
         return prefix + "/high-water/";
     }
 
-    /** What the rebuild that created this cluster took. */
+    /** Returns the key that describes the rebuild that created this cluster. */
     public String rebuild() {
         return prefix + "/rebuild";
     }
@@ -60,24 +59,23 @@ public record Keys(String prefix) {
         return prefix + "/space-check";
     }
 
-    /** The free disk space of a member, as its agent reports it. */
+    /** Returns the key in which a member's agent reports its free disk space. */
     public String diskSpace(MemberId member) {
         return prefix + "/disk-space/" + member.hex();
     }
 
-    /** The prefix of the keys about the cluster's backups. */
     public String backups() {
         return prefix + "/backup/";
     }
 
-    /** Names the newest good backup. */
+    /** Returns the key that describes the latest successful backup. */
     public String latestBackup() {
-        return backups() + "newest";
+        return backups() + "latest";
     }
 
-    /** Names the member whose agent makes the next backup. */
+    /** Returns the key that names the member whose agent takes the next backup. */
     public String backupClaim() {
-        return backups() + "turn";
+        return backups() + "claim";
     }
 
     public String rollouts() {

@@ -15,19 +15,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The lock that serializes all restarts: a queue of keys in etcd, of which the oldest holds the lock.
- * {@code etcdctl lock} creates the same keys, so an operator can hold up all restarts with etcd's own tools. The lock
- * only decides which agent is next. The {@link DisruptionRecord} ensures that no other member is stopped meanwhile.
+ * The lock that serializes restarts: a queue of keys in etcd in which the oldest key holds the lock. {@code etcdctl
+ * lock} uses the same keys, so an operator can block all restarts with it. The lock only provides ordering. Mutual
+ * exclusion of stops is guaranteed by the {@link DisruptionRecord}.
  *
- * <p>Each place in the queue has a lease of {@link #LEASE_TTL}, which the {@link Claim} keeps alive.
- * {@link Claim#remainingValidity} tells how long its holder may still rely on the lock.
+ * <p>Each key has a lease that its {@link Claim} keeps alive. {@link Claim#remainingValidity} tells how long the holder
+ * may still rely on the lock.
  */
 public final class RestartLock {
 
-    /**
-     * How long a place outlives its last keep-alive: longer than a change of leader takes, but short enough that a dead
-     * holder does not block the others for long.
-     */
+    /** Long enough to survive a leader election, but short enough that a dead holder does not block others for long. */
     public static final Duration LEASE_TTL = Duration.ofSeconds(30);
 
     private static final Logger log = LoggerFactory.getLogger(RestartLock.class);
@@ -37,17 +34,13 @@ public final class RestartLock {
     /** How often a waiting claim reads the queue. */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
-    /**
-     * A place in the queue.
-     *
-     * @param createRevision its create revision: the smallest in the queue holds the lock
-     */
+    /** A key in the lock queue. The key with the lowest create revision holds the lock. */
     public record LockKey(String key, long createRevision, LeaseId lease) {}
 
     /**
-     * The queue as it was read.
+     * A snapshot of the lock queue.
      *
-     * @param entries by create revision, the holder first
+     * @param entries the keys in order of create revision, starting with the holder
      */
     public record LockQueue(List<KeyValue> entries) {
 
@@ -63,16 +56,14 @@ public final class RestartLock {
             return entries.stream().skip(1).toList();
         }
 
-        /**
-         * Whether that place is still in the queue. A key with the same name that was created later is another place.
-         */
+        /** Returns whether the key is still queued. A recreated key with the same name does not count. */
         public boolean contains(LockKey lockKey) {
             return entries.stream()
                     .anyMatch(
                             key -> key.key().equals(lockKey.key()) && key.createRevision() == lockKey.createRevision());
         }
 
-        /** The place right before that one; empty if that one is the first. */
+        /** Returns the key immediately ahead of the given one, or empty if there is none. */
         Optional<KeyValue> predecessor(LockKey lockKey) {
             return entries.stream()
                     .filter(key -> key.createRevision() < lockKey.createRevision())
@@ -80,29 +71,23 @@ public final class RestartLock {
         }
     }
 
-    /** Follows one claim of this agent. Its methods must return at once. */
+    /** Observes the lifecycle of one claim. Implementations must not block. */
     public interface Listener {
 
-        /** The claim begins to wait. */
         default void onWaiting() {}
 
-        /** The claim holds the lock. */
         default void onAcquired() {}
 
-        /** The claim leaves the queue; may be called more than once. */
+        /** Called when the claim leaves the queue, possibly more than once. */
         default void onReleased() {}
     }
 
-    /** Follows a waiting claim, and can end the wait. */
+    /** Receives progress updates from a waiting claim, and can cancel the wait. */
     public interface WaitHandler {
-        /**
-         * The claim waits until this key is gone; called once for each key.
-         *
-         * @param keysAhead how many keys are before it in the queue
-         */
+        /** Called once for each predecessor that the claim waits for. */
         void onWaitingFor(KeyValue predecessor, int keysAhead);
 
-        /** Whether to give up; called before each look at the queue and after each {@link Claim#wake}. */
+        /** Returns whether to stop waiting. Called before each read of the queue and after {@link Claim#wake}. */
         boolean isCanceled();
     }
 
@@ -119,11 +104,10 @@ public final class RestartLock {
     }
 
     /**
-     * Makes no call to etcd.
+     * Creates a lock.
      *
      * @param leaseTtl {@link #LEASE_TTL}, except in tests
-     * @param callTimeout how long one call to the cluster may take
-     * @param listenerFactory makes a listener for each claim
+     * @param listenerFactory creates a listener for each claim
      */
     public RestartLock(
             EtcdFailover etcd,
@@ -140,28 +124,27 @@ public final class RestartLock {
         this.listenerFactory = listenerFactory;
     }
 
-    /** The minimum time for which a place in the queue outlives its last keep-alive. */
+    /** Returns the minimum time for which a key outlives its last keep-alive. */
     public Duration leaseTtl() {
         return leaseTtl;
     }
 
-    /** Reads the queue. */
     public LockQueue queue() throws CoordinationException {
-        return CoordinationException.call(
-                "the restart lock " + keys.restartLockName() + " cannot be read",
+        return CoordinationException.wrap(
+                "Cannot read the restart lock " + keys.restartLockName(),
                 () -> new LockQueue(etcd.list(keys.restartLockQueue(), callTimeout)));
     }
 
-    /** Describes a key of the queue in one line, whether an agent created it or {@code etcdctl lock}. */
+    /** Returns a one-line description of a queue entry, which may have been created by {@code etcdctl lock}. */
     public String describe(KeyValue key) {
         return claimant(key)
                 .map(claimant -> claimant.memberName() + " (" + claimant.memberId() + ") on " + claimant.host()
                         + " since " + claimant.since() + ", requested by " + claimant.requestedBy()
                         + (claimant.reason().isEmpty() ? "" : ": " + claimant.reason()))
-                .orElseGet(() -> key.key() + ", not created by etcd-agent (an operator's etcdctl lock?)");
+                .orElseGet(() -> key.key() + ", not created by etcd-agent (probably by etcdctl lock)");
     }
 
-    /** The operation for which the key was created; empty if no agent of this version created it. */
+    /** Returns the operation that created the key, or empty if it was not created by a compatible agent. */
     public Optional<Disruption> claimant(KeyValue key) {
         try {
             return Optional.of(VersionedJson.read(key.value(), Disruption.class, key.key()));
@@ -170,19 +153,16 @@ public final class RestartLock {
         }
     }
 
-    /**
-     * Joins the queue. The returned claim is kept alive until it is closed. Closing it revokes the lease, which leaves
-     * the queue.
-     */
+    /** Joins the queue. The claim's lease is kept alive until the claim is closed. */
     public Claim join(Disruption claimant) throws CoordinationException {
         long requestedNanos = time.nanos();
-        LeaseId lease = CoordinationException.call(
-                "no lease could be granted for the restart lock",
+        LeaseId lease = CoordinationException.wrap(
+                "Cannot obtain a lease for the restart lock",
                 () -> etcd.call(callTimeout, (member, timeout) -> member.grantLease(leaseTtl, timeout)));
         try {
             return new Claim(createKey(claimant, lease), requestedNanos);
         } catch (CoordinationException e) {
-            // The place may exist nevertheless, and would hold up all others until its lease expires.
+            // The key may have been created anyway, and would block all others until its lease expires.
             revoke(lease);
             throw e;
         }
@@ -190,20 +170,17 @@ public final class RestartLock {
 
     private LockKey createKey(Disruption claimant, LeaseId lease) throws CoordinationException {
         String key = keys.restartLockKey(lease);
-        return CoordinationException.call("the queue for the restart lock cannot be joined", () -> {
+        return CoordinationException.wrap("Cannot join the restart lock queue", () -> {
             etcd.commit(Transaction.begin().ifAbsent(key).put(key, VersionedJson.write(claimant), lease), callTimeout);
             // Read even if the condition failed, because an earlier attempt of this call may have created the key.
             return etcd.get(key, callTimeout)
                     .map(created -> new LockKey(key, created.createRevision(), lease))
-                    .orElseThrow(() -> new CoordinationException(
-                            "the lease for the restart lock expired before the queue was joined"));
+                    .orElseThrow(
+                            () -> new CoordinationException("The lease expired while joining the restart lock queue"));
         });
     }
 
-    /**
-     * Revokes the lease, so that its place disappears at once. If that fails, the place disappears when the lease
-     * expires.
-     */
+    /** Revokes the lease, which deletes its key. If that fails, the key is deleted when the lease expires. */
     private void revoke(LeaseId lease) {
         try {
             etcd.call(callTimeout, (member, timeout) -> {
@@ -212,14 +189,14 @@ public final class RestartLock {
             });
         } catch (EtcdException e) {
             log.warn(
-                    "lease {} could not be revoked; it expires within {} s: {}",
+                    "Cannot revoke lease {}, which will expire within {} s: {}",
                     lease.hex(),
                     leaseTtl.toSeconds(),
                     e.getMessage());
         }
     }
 
-    /** This agent's place in the queue. A separate thread keeps it alive until it is closed, which leaves the queue. */
+    /** This agent's entry in the queue. A dedicated thread keeps its lease alive until it is closed. */
     public final class Claim implements AutoCloseable {
 
         private final LockKey lockKey;
@@ -228,34 +205,32 @@ public final class RestartLock {
         private final Time.Signal closing = time.signal();
         private volatile boolean closed;
 
-        // Written by the keep-alive thread. Invariant: trustedUntil never exceeds the time at which a keep-alive that
-        // etcd confirmed was sent, plus the time to live, minus a margin.
+        // Written by the keep-alive thread. Invariant: validUntilNanos never exceeds the send time of a confirmed
+        // keep-alive, plus the TTL, minus a margin.
         private volatile long validUntilNanos;
         private volatile boolean leaseExpired;
 
-        /** @param leaseRequestedNanos when its lease was requested, by the monotonic clock */
         private Claim(LockKey lockKey, long leaseRequestedNanos) {
             this.lockKey = lockKey;
             this.validUntilNanos = leaseRequestedNanos + validityNanos(leaseTtl);
             time.start("lease-" + lockKey.lease().hex(), this::keepAlive);
         }
 
-        public LockKey createKey() {
+        public LockKey lockKey() {
             return lockKey;
         }
 
         /**
-         * How long the lock may still be trusted; zero or negative if it may not.
+         * Returns how long the lock may still be relied on. Zero or negative if it may already be lost.
          *
-         * <p>Measured with this host's monotonic clock: the time to live counts from when the last keep-alive that etcd
-         * confirmed was <em>sent</em>, less a margin. etcd keeps the lease at least that long, and longer after each
-         * change of leader.
+         * <p>The TTL, minus a margin, is counted on the local monotonic clock from when the last confirmed keep-alive
+         * was <em>sent</em>. etcd keeps the lease at least that long, and extends it after each leader change.
          */
         public Duration remainingValidity() {
             return leaseExpired ? Duration.ZERO : Duration.ofNanos(validUntilNanos - time.nanos());
         }
 
-        /** Whether the place is gone, or may be. */
+        /** Returns whether the lease has expired or may have expired. */
         public boolean isLost() {
             return remainingValidity().compareTo(Duration.ZERO) <= 0;
         }
@@ -285,20 +260,25 @@ public final class RestartLock {
                 return true;
             } catch (EtcdException e) {
                 leaseExpired = e.kind() == EtcdException.Kind.NOT_FOUND;
-                if (!closed) {
+                if (closed) {
+                    return false;
+                }
+                if (leaseExpired) {
                     log.warn(
-                            "the restart lock's lease {} {}",
+                            "Restart lock lease {} expired or was revoked",
+                            lockKey.lease().hex());
+                } else {
+                    log.warn(
+                            "Cannot renew restart lock lease {}, which is valid for another {} ms: {}",
                             lockKey.lease().hex(),
-                            leaseExpired
-                                    ? "is gone: it expired or was revoked"
-                                    : "could not be kept alive; the lock is valid for another "
-                                            + remainingValidity().toMillis() + " ms: " + e.getMessage());
+                            remainingValidity().toMillis(),
+                            e.getMessage());
                 }
                 return false;
             }
         }
 
-        /** Makes {@link #await} read the queue again at once. */
+        /** Makes {@link #await} read the queue again immediately. */
         public void wake() {
             wakeUp.raise();
         }
@@ -306,8 +286,8 @@ public final class RestartLock {
         /**
          * Waits until this claim holds the lock.
          *
-         * @return whether the lock is held; false if the caller gave up
-         * @throws CoordinationException when the place in the queue is lost
+         * @return true if the lock was acquired, false if the wait was canceled
+         * @throws CoordinationException if the claim's key was lost
          */
         public boolean await(WaitHandler handler) throws CoordinationException, InterruptedException {
             listener.onWaiting();
@@ -316,8 +296,8 @@ public final class RestartLock {
                 Optional<LockQueue> queue = readQueue();
                 if (queue.isPresent()) {
                     if (!queue.get().contains(lockKey)) {
-                        throw new CoordinationException("the place in the queue for the restart lock was lost:"
-                                + " the lease expired or was revoked; nothing was stopped");
+                        throw new CoordinationException(
+                                "The restart lock lease was lost while waiting: it expired or was revoked");
                     }
                     Optional<KeyValue> predecessor = queue.get().predecessor(lockKey);
                     if (predecessor.isEmpty()) {
@@ -335,7 +315,7 @@ public final class RestartLock {
             return false;
         }
 
-        /** Reads the queue; empty if no member answered. The place is lost only when its lease ends. */
+        /** Reads the queue. Returns empty on failure, as long as the lease is still valid. */
         private Optional<LockQueue> readQueue() throws CoordinationException {
             try {
                 return Optional.of(queue());

@@ -15,55 +15,47 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A cache of what the agents keep in etcd, for code that reads it again and again. One watch reports what has changed,
- * and only that is read again, so an idle agent makes almost no calls to etcd.
+ * A read-through cache of the agents' keys in etcd. A single watch invalidates changed entries, so an idle agent makes
+ * almost no calls to etcd.
  *
- * <p>A cached value can be slightly out of date. Decisions that matter for safety are checked again by a transaction
- * with a condition.
+ * <p>Cached values may be slightly stale. Safety-critical decisions are revalidated by conditional transactions.
  */
 public final class SharedState extends EtcdFailover implements AutoCloseable {
 
     /**
-     * The disruption record as it was last read, for answers that must not wait for etcd and need no quorum. No
-     * decision depends on it, because it may be out of date.
+     * The last known disruption record, for responses that must not wait for etcd or a quorum. It may be stale and must
+     * not be used for decisions.
      *
-     * @param age the time since that read, or since this agent started if there was none, by the monotonic clock
-     * @param failure why the last attempt to read the record failed; empty if it succeeded
+     * @param age the time since the last successful read, or since startup if there was none
+     * @param failure the error from the last read, if it failed
      */
     public record CachedDisruption(State state, Duration age, Optional<String> failure) {
 
-        /** What the last successful read found. */
+        /** The result of the last successful read. */
         public sealed interface State {
 
-            /** The record has not been read since this agent started. */
             record NeverRead() implements State {}
 
-            /** There was no record: no member was down on purpose. */
             record Absent() implements State {}
 
-            /** There was a record. */
             record Present(DisruptionRecord.StoredDisruption stored) implements State {}
 
-            /** There was a record that this agent does not understand. */
+            /** A record exists, but its format is unsupported. */
             record Unsupported(String reason) implements State {}
         }
     }
 
     private static final Logger log = LoggerFactory.getLogger(SharedState.class);
 
-    /**
-     * The pause before the next watch. Without it, a cluster that ends every watch at once would keep a processor busy.
-     */
+    /** The minimum delay between watches, which prevents a busy loop if the cluster ends every watch immediately. */
     private static final Duration INITIAL_BACKOFF = Duration.ofMillis(300);
 
-    /**
-     * The maximum age of a cached value. A member that is cut off from the others keeps its watches open for a while,
-     * but reports nothing.
-     */
+    /** Bounds staleness, because a partitioned member keeps its watches open for a while without sending events. */
     private static final Duration CACHE_TTL = Duration.ofMinutes(1);
 
     private interface Loader {
@@ -89,28 +81,26 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     private final Loop loop;
     private final List<Listener> listeners = new CopyOnWriteArrayList<>();
 
-    // Guarded by "this". Invariant: every cached value was read while the current watch was active, and that watch has
-    // not reported a change to it since.
+    // Guarded by this. Invariant: every cached value was read while the current watch was established, and the watch
+    // has not reported a change to it since.
     private final Map<String, CacheEntry> cache = new HashMap<>();
     private long invalidationCount;
 
     private volatile WatchState watchState = WatchState.DISCONNECTED;
-    private volatile Optional<EtcdConnection.Watch> watch = Optional.empty();
+    private volatile EtcdConnection.@Nullable Watch watch;
     private volatile PollResult lastPoll;
 
-    // Used only by the loop's thread.
+    // Confined to the loop thread.
     private Deadline nextWatchAttempt;
     private int nextMemberIndex;
 
-    /**
-     * Doubled after each failure: if a login is refused, each attempt makes etcd check a password, which is expensive.
-     */
+    /** Doubled after each failure, because every failed login costs etcd an expensive password check. */
     private Duration backoff = INITIAL_BACKOFF;
 
     /**
-     * Makes no call to etcd before {@link #start}, except to read a value for a caller.
+     * Creates a cache. Until {@link #start} is called, all reads go to etcd.
      *
-     * @param interval the pause between two reads of the disruption record
+     * @param interval the delay between reads of the disruption record
      */
     public SharedState(EtcdFailover etcd, Keys keys, Duration callTimeout, Duration interval, Time time) {
         super(etcd);
@@ -129,9 +119,10 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     }
 
     /**
-     * Calls the listener whenever a key under a prefix has changed, or may have changed because a watch began or ended.
+     * Registers a callback for changes under a prefix. It is also called when a watch starts or ends, because changes
+     * may have been missed.
      *
-     * @param callback called from any thread; must return at once
+     * @param callback may be called from any thread, and must not block
      */
     public void addListener(String keyPrefix, Runnable callback) {
         listeners.add(new Listener(keyPrefix, callback));
@@ -149,24 +140,24 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     }
 
     private List<KeyValue> readThrough(String cacheKey, Loader loader) throws EtcdException {
-        long previous;
+        long countBeforeLoad;
         synchronized (this) {
             CacheEntry cached = cache.get(cacheKey);
             if (cached != null && !cached.expiry().isExpired()) {
                 return cached.values();
             }
-            previous = invalidationCount;
+            countBeforeLoad = invalidationCount;
         }
         List<KeyValue> values = loader.load();
         synchronized (this) {
-            if (watchState == WatchState.ESTABLISHED && invalidationCount == previous) {
+            if (watchState == WatchState.ESTABLISHED && invalidationCount == countBeforeLoad) {
                 cache.put(cacheKey, new CacheEntry(values, time.after(CACHE_TTL)));
             }
         }
         return values;
     }
 
-    /** Drops the affected values from the cache, and notifies their listeners. */
+    /** Removes the affected entries from the cache and notifies their listeners. */
     private void invalidate(Predicate<String> isAffected) {
         synchronized (this) {
             invalidationCount++;
@@ -180,7 +171,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     private Duration poll() {
         ensureWatch();
         PollResult previous = lastPoll;
-        lastPoll = readThrough(previous);
+        lastPoll = readDisruption(previous);
         logChange(previous.state(), lastPoll.state());
         boolean disconnected = watchState == WatchState.DISCONNECTED || lastPoll.state() instanceof State.NeverRead;
         Duration delay = disconnected && backoff.compareTo(interval) < 0 ? backoff : interval;
@@ -188,7 +179,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         return delay;
     }
 
-    /** Starts a watch if there is none, each time at another member. */
+    /** Starts a watch if there is none, rotating through the members. */
     private void ensureWatch() {
         List<EtcdConnection> members = members();
         if (watchState != WatchState.DISCONNECTED || members.isEmpty() || !nextWatchAttempt.isExpired()) {
@@ -197,7 +188,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         nextWatchAttempt = time.after(INITIAL_BACKOFF);
         watchState = WatchState.CONNECTING;
         EtcdConnection member = members.get(Math.floorMod(nextMemberIndex++, members.size()));
-        watch = Optional.of(member.watch(prefix, new EtcdConnection.WatchListener() {
+        watch = member.watch(prefix, new EtcdConnection.WatchListener() {
             @Override
             public void onStart() {
                 watchState = WatchState.ESTABLISHED;
@@ -214,10 +205,10 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
                 watchState = WatchState.DISCONNECTED;
                 invalidate(cacheKey -> true);
             }
-        }));
+        });
     }
 
-    private PollResult readThrough(PollResult previous) {
+    private PollResult readDisruption(PollResult previous) {
         long startNanos = time.nanos();
         try {
             State state = record.read().<State>map(State.Present::new).orElseGet(State.Absent::new);
@@ -229,39 +220,40 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         }
     }
 
-    /** The disruption record as it was last read. Does not wait for etcd. */
+    /** Returns the last known disruption record without blocking. */
     public CachedDisruption disruption() {
         PollResult latest = lastPoll;
         Duration age = Duration.ofNanos(Math.max(0, time.nanos() - latest.atNanos()));
         return new CachedDisruption(latest.state(), age, latest.failure());
     }
 
-    /** Logs each record once; the agent that runs the operation logs its phases. */
+    /** Logs each record once. Its phases are logged by the agent that runs the operation. */
     private static void logChange(State previous, State current) {
-        if (subject(current).equals(subject(previous))) {
+        if (logKey(current).equals(logKey(previous))) {
             return;
         }
         if (current instanceof State.Present present) {
             log.info("{}", present.stored().disruption().describe());
+        } else if (current instanceof State.Unsupported unsupported) {
+            log.info("{}", unsupported.reason());
         } else {
-            log.info(
-                    "{}",
-                    current instanceof State.Unsupported unsupported
-                            ? unsupported.reason()
-                            : "there is no disruption record any more");
+            log.info("The disruption record was cleared");
         }
     }
 
-    private static String subject(State state) {
+    private static Optional<String> logKey(State state) {
         if (state instanceof State.Present present) {
-            return present.stored().disruption().operation();
+            return Optional.of(present.stored().disruption().operation());
         }
-        return state instanceof State.Unsupported unsupported ? unsupported.reason() : "";
+        return state instanceof State.Unsupported unsupported ? Optional.of(unsupported.reason()) : Optional.empty();
     }
 
     @Override
     public void close() {
         loop.close();
-        watch.ifPresent(EtcdConnection.Watch::close);
+        EtcdConnection.Watch current = watch;
+        if (current != null) {
+            current.close();
+        }
     }
 }

@@ -7,17 +7,16 @@ import java.nio.charset.StandardCharsets;
 import java.util.regex.Pattern;
 
 /**
- * The format of what agents save for other agents, or for themselves after a restart: JSON that begins with a
- * {@code version}. Reading refuses a value of another version or without a required field.
+ * Reads and writes the agents' persistent values: JSON objects whose first field is {@code version}. Values with a
+ * different version or a missing required field are rejected.
  */
 public final class VersionedJson {
 
-    /** The version of every kind of value. */
     private static final int VERSION = 1;
 
     private static final Pattern VERSION_FIELD = Pattern.compile("\"version\"\\s*:\\s*\\d+\\s*,");
 
-    /** Reads the version before anything else. Not an {@code int}, which would be 0 if the field were missing. */
+    /** Used to read the version first. Boxed, because a missing {@code int} would be read as 0. */
     @Json
     public record Versioned(Integer version) {}
 
@@ -28,10 +27,10 @@ public final class VersionedJson {
     }
 
     /**
-     * Reads a value.
+     * Parses a value, ignoring unknown fields.
      *
-     * @param type a public record, because its fields are checked one by one
-     * @param source the key in etcd or the file, for the error message
+     * @param type must be a public record, because its fields are validated by reflection
+     * @param source the etcd key or file name, for error messages
      */
     public static <T extends Record> T read(String json, Class<T> type, String source) throws CoordinationException {
         byte[] bytes = json.getBytes(StandardCharsets.UTF_8);
@@ -39,21 +38,19 @@ public final class VersionedJson {
             int version = Messages.read(bytes, Versioned.class).version();
             if (version != VERSION) {
                 throw new CoordinationException.UnsupportedFormatException(
-                        source + " has version " + version + ", and this agent knows version " + VERSION
-                                + " only; it was written by another version of etcd-agent: upgrade the agent on this"
-                                + " node",
+                        source + " has format version " + version + ", but this agent supports only version " + VERSION
+                                + ". Upgrade the agent on this node",
                         null);
             }
             return Messages.read(bytes, type);
         } catch (MalformedMessageException e) {
-            throw new CoordinationException.UnsupportedFormatException(
-                    source + " does not contain what etcd-agent writes there: " + e.getMessage(), e);
+            throw new CoordinationException.UnsupportedFormatException(source + " is malformed: " + e.getMessage(), e);
         }
     }
 
     /**
-     * Reads a value that this agent acts on, or writes back. An unknown field may be a restriction that a newer agent
-     * has added, so it makes the value one that is not understood.
+     * Parses a value that the agent acts on or writes back. Unknown fields are rejected, because they may be
+     * restrictions added by a newer agent.
      */
     public static <T extends Record> T readStrict(String json, Class<T> type, String source)
             throws CoordinationException {
@@ -63,8 +60,8 @@ public final class VersionedJson {
                     VERSION_FIELD.matcher(json).replaceFirst("").getBytes(StandardCharsets.UTF_8), type);
         } catch (MalformedMessageException e) {
             throw new CoordinationException.UnsupportedFormatException(
-                    source + " has a field that this agent does not know (" + e.getMessage()
-                            + "); it was written by a newer etcd-agent: upgrade the agent on this node",
+                    source + " was written by a newer etcd-agent (" + e.getMessage()
+                            + "). Upgrade the agent on this node",
                     e);
         }
     }

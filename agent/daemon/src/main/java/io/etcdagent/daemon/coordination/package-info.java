@@ -1,7 +1,7 @@
 /**
- * How the agents coordinate through etcd. The {@link RestartLock} decides which agent is next. The
- * {@link DisruptionRecord} says which member is down on purpose; while it exists, no other agent stops a member. The
- * {@link AgentRegistry} lists the agents.
+ * Coordination between agents through etcd. The {@link RestartLock} determines which agent goes next. The {@link
+ * DisruptionRecord} names the member that is down for maintenance and blocks all other stops. The {@link AgentRegistry}
+ * lists the live agents.
  */
 @NullMarked
 package io.etcdagent.daemon.coordination;

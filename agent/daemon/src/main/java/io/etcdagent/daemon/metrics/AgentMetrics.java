@@ -46,8 +46,8 @@ import java.util.Optional;
 import java.util.function.Supplier;
 
 /**
- * The agent's metrics page. Each request makes it anew from what the parts of the agent know. That takes about a
- * millisecond and no call to etcd, so frequent requests cost only this process. {@link Metric} explains the numbers.
+ * Renders the metrics page from the components' cached state. A scrape takes about a millisecond and makes no call to
+ * etcd. The metrics are documented in {@link Metric}.
  */
 public final class AgentMetrics {
 
@@ -65,10 +65,9 @@ public final class AgentMetrics {
     private final Backups backups;
 
     /**
-     * Reads from these parts of the agent.
+     * Creates the renderer.
      *
-     * @param counters the same counters that these parts report to
-     * @param report gives the verdicts as the API does; must not block
+     * @param report supplies the same health report as the API, and must not block
      */
     public AgentMetrics(
             String version,
@@ -93,7 +92,7 @@ public final class AgentMetrics {
         this.backups = backups;
     }
 
-    /** The page in Prometheus' text format, version 0.0.4. */
+    /** Returns the page in the Prometheus text format, version 0.0.4. */
     public String render() {
         PrometheusText page = new PrometheusText();
         page.put("etcd_agent_build_info", 1, version);
@@ -146,7 +145,7 @@ public final class AgentMetrics {
         page.put("etcd_agent_alarms_read_success", cluster.alarmsFailure().isEmpty());
     }
 
-    /** Only the members on the last member list: a member that has left the cluster is no longer reported. */
+    /** Writes only the members on the latest member list, so that removed members disappear. */
     private static void writeMembers(PrometheusText page, MemberList list, ClusterView cluster) {
         String clusterId = list.clusterId().hex();
         cluster.localId()
@@ -180,7 +179,7 @@ public final class AgentMetrics {
         page.put("etcd_agent_member_raft_index", unsigned(status.raftIndex()), name, id);
         page.put("etcd_agent_member_db_size_bytes", status.dbSize(), name, id);
         page.put("etcd_agent_member_db_size_in_use_bytes", status.dbSizeInUse(), name, id);
-        // A field that was not sent reads as 0. etcd 3.3 does not send this one.
+        // etcd 3.3 does not send this field, which then reads as 0.
         if (status.raftAppliedIndex() != 0) {
             double applied = unsigned(status.raftAppliedIndex());
             page.put("etcd_agent_member_raft_applied_index", applied, name, id);
@@ -194,7 +193,7 @@ public final class AgentMetrics {
                 .orElse("");
     }
 
-    /** etcd's numbers are unsigned. */
+    /** Converts an unsigned 64-bit integer. */
     static double unsigned(long bits) {
         return bits >= 0 ? (double) bits : (bits >>> 1) * 2.0;
     }
@@ -255,7 +254,7 @@ public final class AgentMetrics {
                 long since = Instant.parse(record.since()).getEpochSecond();
                 page.put("etcd_agent_disruption_start_timestamp_seconds", since, name, id, kind);
             } catch (DateTimeException e) {
-                // Another version of the agent wrote the record. The metric above still reports that there is one.
+                // Written by another agent version. The disruption itself is still reported above.
                 return;
             }
         }
@@ -272,7 +271,7 @@ public final class AgentMetrics {
 
     static void writeRollout(PrometheusText page, RolloutView latest) {
         for (RolloutState state : RolloutState.values()) {
-            // A planned rollout is not in etcd.
+            // Planned rollouts are never stored in etcd.
             if (state != RolloutState.PLANNED) {
                 page.put("etcd_agent_rollout_state", latest.state() == state, state.wireName());
             }
@@ -288,7 +287,7 @@ public final class AgentMetrics {
         page.put("etcd_agent_backup_failing", status.failing());
     }
 
-    /** The metrics of this process from the kernel (proc(5)), with the names that Prometheus' own clients use. */
+    /** Writes the standard Prometheus process metrics, read from proc(5). */
     static void writeProcessMetrics(PrometheusText page) {
         ProcessHandle self = ProcessHandle.current();
         self.info().totalCpuDuration().ifPresent(cpuTime -> page.put("process_cpu_seconds_total", cpuTime));
@@ -309,7 +308,7 @@ public final class AgentMetrics {
                 }
             }
         } catch (IOException e) {
-            // There is no /proc, or it is mounted with hidepid. The page has more than these metrics.
+            // /proc is missing or mounted with hidepid. Omit the memory metrics.
             return;
         }
     }

@@ -29,10 +29,9 @@ import java.util.stream.DoubleStream;
 import java.util.stream.Stream;
 
 /**
- * Counts what has happened since this agent started and is not stored elsewhere: operations, refusals by gates, and
- * waits for the restart lock. The parts that do these things report them, on any thread.
+ * Counts operations and gate refusals since the agent started, and times claims on the restart lock. Thread-safe.
  *
- * <p>All kinds, outcomes and gates start at 0, so that Prometheus sees the first event as an increase.
+ * <p>All counters are initialized to 0, so that Prometheus sees the first event as an increase.
  */
 public final class EventCounters {
 
@@ -42,10 +41,7 @@ public final class EventCounters {
     private static final String LOCK_WAITING = "etcd_agent_lock_waiting_seconds";
     private static final String LOCK_HELD = "etcd_agent_lock_held_seconds";
 
-    /**
-     * An empty histogram. Its buckets, in seconds, reach from a write to a healthy etcd to the five minutes that a
-     * member has to catch up.
-     */
+    /** The buckets, in seconds, range from a single write to the five-minute catch-up timeout. */
     private static final Histogram EMPTY = new Histogram(
             DoubleStream.of(0.1, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300)
                     .mapToObj(bound -> new Bucket(bound, 0))
@@ -55,19 +51,19 @@ public final class EventCounters {
 
     private final LongSupplier nanoClock;
 
-    // Guarded by "this", like the two below: by metric name, then by label values.
+    // Guarded by this, as are phases and claims. Keyed by metric name, then by label values.
     private final Map<String, Map<List<String>, Long>> counts = new LinkedHashMap<>();
 
-    /** The durations of phases, by label values. */
+    /** Phase durations, keyed by label values. */
     private final Map<List<String>, Histogram> phases = new LinkedHashMap<>();
 
     /** The claims that are waiting for the restart lock or holding it. */
     private final Set<ClaimTimer> claims = new HashSet<>();
 
     /**
-     * Starts all counters at 0.
+     * Creates the counters.
      *
-     * @param nanoClock {@link System#nanoTime}
+     * @param nanoClock a monotonic clock, such as {@link System#nanoTime}
      */
     public EventCounters(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
@@ -108,20 +104,17 @@ public final class EventCounters {
         });
     }
 
-    /** Reports that gates refused a request. */
+    /** Records a refusal for each failed gate. */
     public void recordRefusals(List<GateView> failedGates) {
         failedGates.forEach(gate -> increment(1, REFUSALS, gate.name()));
     }
 
-    /**
-     * Reports that a request became an operation. The consumer must receive every event of that operation, from the
-     * first to the last.
-     */
+    /** Returns a consumer that records the metrics of one operation. It must receive all of the operation's events. */
     public Consumer<OperationEvent> trackOperation(OperationKind kind) {
         return new OperationCounter(kind);
     }
 
-    /** Counts one operation. Its events come one after the other. */
+    /** Records one operation, whose events arrive sequentially. */
     private final class OperationCounter implements Consumer<OperationEvent> {
 
         private final OperationKind kind;
@@ -150,15 +143,14 @@ public final class EventCounters {
         }
     }
 
-    /** Creates a listener for each claim to the restart lock. */
+    /** Returns a factory of listeners that time claims on the restart lock. */
     public Supplier<RestartLock.Listener> lockListenerFactory() {
         return ClaimTimer::new;
     }
 
-    /** One claim to the restart lock. */
     private final class ClaimTimer implements RestartLock.Listener {
 
-        /** The metric that shows how long the claim has been in its state. */
+        /** The metric for the claim's current state. */
         private String metric = "";
 
         private long startNanos;

@@ -4,16 +4,15 @@ import java.util.List;
 import java.util.regex.Pattern;
 
 /**
- * A metric of the agent. Names, types, labels and meanings never change: alert rules, the dashboard and
- * etcd-agent-metrics(7) depend on them.
+ * The definition of a metric. Names, types, labels and meanings are stable, because the alerting rules, the dashboard
+ * and etcd-agent-metrics(7) depend on them.
  *
- * @param type gauge, counter or histogram, as in Prometheus
- * @param labels their names, without the one for the bounds of buckets
- * @param help one sentence for people who come across the name
+ * @param type the Prometheus type: gauge, counter or histogram
+ * @param labels the label names, excluding {@code le}
  */
 public record Metric(String type, String name, List<String> labels, String help) {
 
-    /** Every metric that the agent's page can have, in the order of the page. The man page is made from this table. */
+    /** All metrics, in page order. The man page is generated from this table. */
     public static final List<Metric> ALL = parse("""
             gauge etcd_agent_build_info{version}
                 Version of the agent. Always 1.

@@ -9,32 +9,31 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 
 /**
- * Writes numbers in Prometheus' text format, version 0.0.4. For one thread. The agent needs no client library, because
- * it reads all numbers anew for each page, and so has nothing to register.
+ * Writes the Prometheus text format, version 0.0.4. Not thread-safe. No client library is needed, because all values
+ * are collected for each scrape.
  *
- * <p>Labels may come from outside, such as the name of a member. So they are escaped and cut to a maximum length, and
- * each metric has a maximum number of series. If two series have the same labels, only the first is written, because
- * Prometheus would reject the whole page.
+ * <p>Label values, such as member names, are untrusted. They are escaped and truncated, and the number of series per
+ * metric is limited. Duplicate series are dropped, because Prometheus would reject the whole scrape.
  */
 final class PrometheusText {
 
-    /** Several times what a cluster of nine members needs. */
+    /** Several times what a nine-member cluster needs. */
     static final int MAX_SERIES = 512;
 
-    /** In UTF-16 units; enough for any path or URL that an operator would read. */
+    /** In UTF-16 code units. Enough for any realistic path or URL. */
     static final int MAX_LABEL_LENGTH = 256;
 
     private static final Map<String, Metric> METRICS =
             Metric.ALL.stream().collect(Collectors.toUnmodifiableMap(Metric::name, Function.identity()));
 
-    /** By metric name, then by labels. */
+    /** Keyed by metric name, then by labels. */
     private final Map<String, Map<String, String>> lines = new HashMap<>();
 
     /**
-     * Adds a number.
+     * Adds a sample.
      *
-     * @param name of one of {@link Metric#ALL}
-     * @param labels the values of its labels, in order
+     * @param name the name of a metric in {@link Metric#ALL}
+     * @param labels the label values, in declaration order
      */
     void put(String name, Number value, String... labels) {
         String labelList = labelList(name, labels);
@@ -70,7 +69,7 @@ final class PrometheusText {
         }
     }
 
-    /** The whole page, without metrics that have no values. */
+    /** Returns the page, omitting metrics without samples. */
     String text() {
         StringBuilder text = new StringBuilder();
         for (Metric metric : Metric.ALL) {
@@ -91,7 +90,7 @@ final class PrometheusText {
     private static String labelList(String name, String... values) {
         Metric metric = METRICS.get(name);
         if (metric == null || metric.labels().size() != values.length) {
-            throw new IllegalArgumentException("there is no metric " + name + " with " + values.length + " labels");
+            throw new IllegalArgumentException("Unknown metric " + name + " with " + values.length + " labels");
         }
         StringBuilder labelList = new StringBuilder();
         for (int i = 0; i < values.length; i++) {
@@ -103,7 +102,7 @@ final class PrometheusText {
         return labelList.toString();
     }
 
-    /** Formats a number for Go's ParseFloat, and whole numbers without a fraction, for people. */
+    /** Formats a number for Go's ParseFloat. Integers are written without a fraction, for readability. */
     private static String format(Number value) {
         double number = value.doubleValue();
         boolean isInteger = number == Math.rint(number) && Math.abs(number) < 1e15;

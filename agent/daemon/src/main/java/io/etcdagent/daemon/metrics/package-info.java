@@ -1,6 +1,5 @@
 /**
- * The page {@code /metrics} for Prometheus. It shows what the agent saw last, and how long ago that was. A request
- * never triggers a new check.
+ * The Prometheus {@code /metrics} endpoint. It exposes cached results and their age. A scrape never triggers a check.
  */
 @NullMarked
 package io.etcdagent.daemon.metrics;

@@ -217,7 +217,7 @@ public final class SafeStop {
     public void writeRecord() throws OperationAbortedException {
         run.enterPhase(Phase.RECORD, "writing the disruption record");
         try {
-            run.writeRecord(lock.orElseThrow().createKey());
+            run.writeRecord(lock.orElseThrow().lockKey());
         } catch (CoordinationException e) {
             throw OperationAbortedException.failed(e.getMessage());
         }
@@ -230,7 +230,7 @@ public final class SafeStop {
     public void restoreRecord() throws OperationAbortedException, CoordinationException, InterruptedException {
         try {
             takeLock();
-            run.writeRecord(lock.orElseThrow().createKey());
+            run.writeRecord(lock.orElseThrow().lockKey());
         } finally {
             releaseLock();
         }

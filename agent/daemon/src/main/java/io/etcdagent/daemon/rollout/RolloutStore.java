@@ -66,7 +66,7 @@ public final class RolloutStore {
     }
 
     private Optional<Rollout> current(EtcdFailover source) throws CoordinationException {
-        return CoordinationException.call("Cannot read the rollout", () -> {
+        return CoordinationException.wrap("Cannot read the rollout", () -> {
             Optional<KeyValue> pointer = source.get(keys.currentRollout(), callTimeout);
             if (pointer.isEmpty()) {
                 return Optional.empty();
@@ -100,7 +100,7 @@ public final class RolloutStore {
     }
 
     private List<KeyValue> listOldestFirst() throws CoordinationException {
-        return CoordinationException.call(
+        return CoordinationException.wrap(
                 "Cannot list the rollouts",
                 () -> etcd.list(keys.rollouts(), callTimeout).stream()
                         .filter(key -> !key.key().equals(keys.currentRollout()))
@@ -109,7 +109,7 @@ public final class RolloutStore {
 
     /** Returns the mod revision of the pointer key, or 0 if it does not exist. It changes whenever a rollout starts. */
     long pointerRevision() throws CoordinationException {
-        return CoordinationException.call(
+        return CoordinationException.wrap(
                 "Cannot read the rollout",
                 () -> etcd.get(keys.currentRollout(), callTimeout)
                         .map(KeyValue::modRevision)
@@ -127,7 +127,7 @@ public final class RolloutStore {
         List<KeyValue> existing = listOldestFirst();
         String errorMessage =
                 "Cannot determine whether rollout " + rollout.id() + " was started (check with etcd-agentctl rollout)";
-        return CoordinationException.call(errorMessage, () -> {
+        return CoordinationException.wrap(errorMessage, () -> {
             Transaction transaction = Transaction.begin().ifModifiedAt(keys.currentRollout(), pointerRevision);
             for (KeyValue expired : existing.subList(0, Math.max(0, existing.size() - HISTORY_SIZE + 1))) {
                 transaction = transaction.delete(expired.key());
@@ -150,7 +150,7 @@ public final class RolloutStore {
     Optional<Rollout> write(Rollout rollout) throws CoordinationException {
         String key = keys.rollout(rollout.id());
         String value = VersionedJson.write(rollout);
-        return CoordinationException.call("Cannot write the rollout", () -> {
+        return CoordinationException.wrap("Cannot write the rollout", () -> {
             Transaction.Outcome outcome = etcd.commit(
                     Transaction.begin()
                             .ifModifiedAt(key, rollout.view().revision())
@@ -178,7 +178,7 @@ public final class RolloutStore {
      * list is not older than any previous read.
      */
     MemberList members() throws CoordinationException {
-        return CoordinationException.call(
+        return CoordinationException.wrap(
                 "Cannot read the member list for the rollout",
                 () -> etcd.call(callTimeout, (member, timeout) -> {
                     member.linearizableRead(timeout);

@@ -13,12 +13,12 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.Optional;
 
-/** A small text file. When a write returns, its content has reached the disk. */
+/** A small text file with durable writes. */
 public final class AtomicFile {
 
     private final Path path;
 
-    /** @param path an absolute path; its directory must exist */
+    /** Creates a handle for an absolute path whose parent directory exists. */
     public AtomicFile(Path path) {
         this.path = path;
     }
@@ -27,7 +27,7 @@ public final class AtomicFile {
         return path;
     }
 
-    /** The content; empty if the file does not exist. */
+    /** Returns the content, or empty if the file does not exist. */
     public Optional<String> read() throws IOException {
         try {
             return Optional.of(Files.readString(path, StandardCharsets.UTF_8));
@@ -37,9 +37,8 @@ public final class AtomicFile {
     }
 
     /**
-     * Replaces the file. After a crash at any moment it has either the old or the new content. The content is written
-     * to a new file and synced, that file is renamed to this one, and the directory is synced, so that the renaming
-     * survives, too (rename(2), fsync(2)).
+     * Replaces the content atomically, so that a crash leaves either the old or the new content. Writes and syncs a
+     * temporary file, renames it, and then syncs the directory (rename(2), fsync(2)).
      */
     public void write(String content) throws IOException {
         Path temporary = path.resolveSibling(path.getFileName() + ".new");
@@ -49,9 +48,8 @@ public final class AtomicFile {
     }
 
     /**
-     * Overwrites the file in place, for a file in a directory that the agent may not write to. A crash can leave the
-     * beginning of the new content followed by the rest of the old one. So a beginning that both have in common is
-     * always intact.
+     * Overwrites the file in place, for directories that the agent cannot write to. A crash may leave a prefix of the
+     * new content followed by the rest of the old, so only a common prefix is guaranteed to be intact.
      */
     public void overwrite(String content) throws IOException {
         writeAndSync(path, content, StandardOpenOption.WRITE, LinkOption.NOFOLLOW_LINKS);
@@ -68,7 +66,7 @@ public final class AtomicFile {
         }
     }
 
-    /** Removes the file durably; no effect if it does not exist. */
+    /** Deletes the file durably, if it exists. */
     public void remove() throws IOException {
         if (Files.deleteIfExists(path)) {
             syncParent(path);
@@ -76,8 +74,7 @@ public final class AtomicFile {
     }
 
     /**
-     * Renames the file, to make room for a new one. The suffix and the first free number are added to its name, so it
-     * never replaces a file that was moved aside earlier.
+     * Renames the file by appending the suffix and the first unused number. Never replaces an existing file.
      *
      * @return the new path
      */
@@ -93,9 +90,7 @@ public final class AtomicFile {
         return target;
     }
 
-    /**
-     * Syncs the directory of this entry, so that files created, renamed or removed there survive a crash (fsync(2)).
-     */
+    /** Syncs the parent directory, which makes the creation, renaming or deletion of the entry durable (fsync(2)). */
     public static void syncParent(Path entry) throws IOException {
         try (FileChannel directory = FileChannel.open(requireParent(entry), StandardOpenOption.READ)) {
             directory.force(true);
@@ -105,7 +100,7 @@ public final class AtomicFile {
     static Path requireParent(Path entry) {
         Path parent = entry.getParent();
         if (parent == null) {
-            throw new IllegalArgumentException(entry + " has no directory");
+            throw new IllegalArgumentException(entry + " has no parent directory");
         }
         return parent;
     }

@@ -19,9 +19,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The local member's data: {@code DIR/member}, where etcd keeps all of it, and the directory of the WAL if that is
- * elsewhere. Data is never deleted but moved aside: {@code member} becomes {@code member.removed-ID-TIME}, which etcd
- * ignores. That is a rename and not a copy, so all data is in exactly one place at any time.
+ * The local member's data: {@code DIR/member}, and the WAL directory if it is separate. Data is never deleted. Instead,
+ * {@code member} is renamed to {@code member.removed-ID-TIME}, which etcd ignores. Since nothing is copied, the data is
+ * in exactly one place at all times.
  */
 public final class DataDirectory {
 
@@ -29,7 +29,7 @@ public final class DataDirectory {
     private static final DateTimeFormatter TIMESTAMP_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
-    /** The mounts that this process sees (proc(5)). */
+    /** The mount table of this process (proc(5)). */
     static final Path MOUNTS = Path.of("/proc/self/mountinfo");
 
     private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
@@ -39,8 +39,10 @@ public final class DataDirectory {
     private final Path mounts;
 
     /**
-     * @param directory etcd's {@code --data-dir}, an absolute path
-     * @param wal its {@code --wal-dir}, if that is set
+     * Creates a handle.
+     *
+     * @param directory etcd's {@code --data-dir}, as an absolute path
+     * @param wal etcd's {@code --wal-dir}, if set
      */
     public DataDirectory(Path directory, Optional<Path> wal) {
         this(directory, wal, MOUNTS);
@@ -56,16 +58,16 @@ public final class DataDirectory {
     public record Rename(Path from, Path to) {}
 
     /**
-     * The renames that leave the member without data; none if it has no data. For the same member and time the result
-     * is always the same, even if some of the renames are done already. The database is moved before its WAL: etcd
-     * refuses to start with a WAL but no database, and would create a new WAL beside an old database.
+     * Returns the renames that move the member's data aside, or an empty list if it has none. The result for a given
+     * member and time is the same even if some renames have already happened. The database is moved before the WAL:
+     * etcd refuses to start with a WAL but no database, whereas it would create a new WAL for an old database.
      *
-     * @throws IOException if the data cannot be moved; says why, and what to do, for operators
+     * @throws IOException if the data cannot be moved. The message includes the remedy
      */
     public List<Rename> plan(String memberIdHex, Instant time) throws IOException {
-        if (wal.filter(directory::startsWith).isPresent()) {
-            throw new IOException("the data directory " + directory + " is inside that of the WAL, " + wal.get()
-                    + ": move both aside by hand");
+        if (wal.isPresent() && directory.startsWith(wal.get())) {
+            throw new IOException("The data directory " + directory + " is inside the WAL directory " + wal.get()
+                    + ". Move both aside manually");
         }
         List<Rename> renames = new ArrayList<>();
         for (Path path : dataPaths()) {
@@ -82,7 +84,7 @@ public final class DataDirectory {
         return renames;
     }
 
-    /** The directory of the database, and that of the WAL if it is elsewhere. */
+    /** Returns the member directory, and the WAL directory if it is separate. */
     private List<Path> dataPaths() {
         Path member = directory.resolve("member");
         return Stream.concat(Stream.of(member), wal.filter(walDirectory -> !walDirectory.startsWith(member)).stream())
@@ -95,25 +97,24 @@ public final class DataDirectory {
         if (Files.isSymbolicLink(path)) {
             reason = path + " is a symbolic link";
         } else if (isMountPoint(path.toRealPath(), mounts)) {
-            reason = path + " is a mount point, at least for the agent";
+            reason = path + " is a mount point on the host or in the agent's sandbox";
         } else if (!Files.isWritable(parent)) {
-            reason = "the agent's user " + System.getProperty("user.name", "?") + " may not write to " + parent;
+            reason = "User " + System.getProperty("user.name", "?") + " cannot write to " + parent;
         } else {
             return;
         }
         throw new IOException(reason
-                + ". Run as root: /usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent (also if the"
-                + " directory was replaced after the agent started); if that does not help, let the agent write there,"
-                + " with 'systemctl edit etcd-agent' ([Service], ReadWritePaths=" + parent
-                + ") and with the directory's owner and mode");
+                + ". Run as root: /usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent. This is also"
+                + " required if the directory was replaced after the agent started. If the error persists, check the directory's"
+                + " owner and mode, and add ReadWritePaths=" + parent
+                + " to the [Service] section with: systemctl edit etcd-agent");
     }
 
     /**
-     * Whether the directory is a mount point, which cannot be renamed. The {@code ReadWritePaths=} of the agent's
-     * service are mount points, too.
+     * Returns whether the directory is a mount point and thus cannot be renamed. This includes the {@code
+     * ReadWritePaths=} of the agent's service.
      *
-     * @param directory without symbolic links in its path
-     * @param mounts {@link #MOUNTS}
+     * @param directory a path without symbolic links
      */
     static boolean isMountPoint(Path directory, Path mounts) throws IOException {
         return Files.readAllLines(mounts).stream()
@@ -127,19 +128,20 @@ public final class DataDirectory {
     }
 
     /**
-     * Makes the planned renames, or those that are left after a crash. They have reached the disk when this returns.
+     * Performs the planned renames durably, skipping those that were completed before a crash.
      *
-     * @throws IOException with a message for operators, also if there is data where there should be none
+     * @throws IOException if a rename fails, or if new data has appeared at an original path
      */
     public void moveAside(List<Rename> plan) throws IOException {
         for (Rename rename : plan) {
             if (!exists(rename.to())) {
-                // An atomic move never copies. It would replace an existing target, but there is none.
+                // An atomic move never copies. It would replace an existing target, but there is none here.
                 Files.move(rename.from(), rename.to(), StandardCopyOption.ATOMIC_MOVE);
-                log.info("moved {} to {}", rename.from(), rename.to());
+                log.info("Moved {} to {}", rename.from(), rename.to());
             } else if (exists(rename.from())) {
-                throw new IOException("there is new data in " + rename.from() + ", although the old data was moved to "
-                        + rename.to() + ": somebody has started etcd since then. Check it, and move it away by hand");
+                throw new IOException(
+                        rename.from() + " contains new data: etcd was started after the old data was moved to "
+                                + rename.to() + ". Inspect the new data and move it aside manually");
             }
             AtomicFile.syncParent(rename.from());
         }
@@ -150,11 +152,11 @@ public final class DataDirectory {
     }
 
     /**
-     * The directories that the agent's sandbox must leave writable so that it can move the data aside; as few as
-     * possible. If the parent of the data directory belongs to etcd's own user, as Debian's /var/lib/etcd does, this is
-     * the parent, so that the agent can also write to a data directory that is created later. It is never a parent such
-     * as /var/lib, where an agent that runs as root could change everything that belongs to root. If the WAL has a
-     * directory of its own in such a parent, the agent gets no access to it; only the operator can decide that.
+     * Returns the minimal set of directories that must be writable in the agent's sandbox to move the data aside. If
+     * etcd's user owns the parent of the data directory, as with Debian's /var/lib/etcd, the parent is returned, which
+     * also covers a data directory created later. Shared parents such as /var/lib are never returned, because an agent
+     * running as root could then modify everything in them. Access to a separate WAL directory under such a parent is
+     * left to the operator.
      *
      * @param etcdUser the user that etcd and the agent run as
      */
@@ -180,19 +182,18 @@ public final class DataDirectory {
                 && Files.getOwner(path).getName().equals(etcdUser);
     }
 
-    /** The free space for this user on the file system of the data directory, in bytes. */
+    /** Returns the bytes available to this user on the data directory's file system. */
     public long usableSpace() throws IOException {
         return Files.getFileStore(nearestExisting()).getUsableSpace();
     }
 
-    /** Whether another directory is on the same device, so that files written there take up space here. */
+    /** Returns whether the given directory is on the same device as the data directory. */
     public boolean isOnSameDevice(Path otherDirectory) throws IOException {
-        // The device number from stat(2) is the same wherever a file system is mounted, for instance in a unit's
-        // sandbox.
+        // The device number from stat(2) is the same for all mounts of a file system, including those in a sandbox.
         return Files.getAttribute(nearestExisting(), "unix:dev").equals(Files.getAttribute(otherDirectory, "unix:dev"));
     }
 
-    /** The data directory or, if it does not exist, the nearest parent that does. */
+    /** Returns the data directory or its nearest existing ancestor. */
     private Path nearestExisting() {
         Path candidate = directory;
         while (!Files.exists(candidate)) {
@@ -201,7 +202,7 @@ public final class DataDirectory {
         return candidate;
     }
 
-    /** The size of the member's data in bytes, without what was moved aside earlier. */
+    /** Returns the size of the member's data, excluding data that was moved aside. */
     public long sizeInBytes() throws IOException {
         long total = 0;
         for (Path path : dataPaths()) {

@@ -8,16 +8,14 @@ import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 
-/** Explains to operators why the agent's user may not read a file, and which commands grant it access. */
+/** Explains why the agent cannot read a file, and how to grant access. */
 public final class ReadAccess {
 
     private ReadAccess() {}
 
     /**
-     * Says who may not read the file, who owns it, and what to do. If a directory on the way to it is closed, says the
-     * same about that directory.
-     *
-     * @param file a file that could not be opened for lack of permission
+     * Describes a permission error, including the file's owner and the commands that grant access. If a parent
+     * directory is not searchable, describes that directory instead.
      */
     public static String describeDenial(Path file) {
         return describeDenial(file, System.getProperty("user.name", "?"));
@@ -28,18 +26,18 @@ public final class ReadAccess {
         Path directory = Path.of("/");
         for (Path name : absolute) {
             if (Files.isDirectory(directory) && !Files.isExecutable(directory)) {
-                return "the agent's user " + user + " may not enter " + directory + " (" + describeOwnership(directory)
-                        + "); grant it with: setfacl -m u:" + user + ":x " + directory + " (and -m u:" + user + ":r "
-                        + absolute + " if that is closed too)";
+                return "permission denied for user " + user + " on directory " + directory + " ("
+                        + describeOwnership(directory) + "). To grant access, run: setfacl -m u:" + user + ":x "
+                        + directory + " (and, if needed, setfacl -m u:" + user + ":r " + absolute + ")";
             }
             directory = directory.resolve(name);
         }
-        return "the agent's user " + user + " may not read it (" + describeOwnership(absolute)
-                + "); grant it with: chgrp " + user + " " + absolute + " && chmod g+r " + absolute
+        return "permission denied for user " + user + " (" + describeOwnership(absolute)
+                + "). To grant access, run: chgrp " + user + " " + absolute + " && chmod g+r " + absolute
                 + ", or: setfacl -m u:" + user + ":r " + absolute;
     }
 
-    /** Whether the file's mode lets everybody read it. False if the mode is not known. */
+    /** Returns whether the file is world-readable, or false if its mode cannot be read. */
     public static boolean isWorldReadable(Path file) {
         try {
             return Files.getPosixFilePermissions(file).contains(PosixFilePermission.OTHERS_READ);
@@ -49,25 +47,25 @@ public final class ReadAccess {
     }
 
     /**
-     * The effective user id of this process, from proc_pid_status(5). The owner of {@code /proc/self} would not do: it
-     * is root for a process that may not be dumped.
+     * Returns the effective user ID of this process, from proc_pid_status(5). The owner of {@code /proc/self} is not
+     * reliable, because it is root for non-dumpable processes.
      */
     public static int effectiveUid() throws IOException {
         return Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1).stream()
                 .filter(line -> line.startsWith("Uid:"))
                 .findFirst()
                 .map(line -> Integer.parseUnsignedInt(line.split("\\s+", -1)[2]))
-                .orElseThrow(() -> new IOException("/proc/self/status names no user"));
+                .orElseThrow(() -> new IOException("/proc/self/status has no Uid line"));
     }
 
     private static String describeOwnership(Path path) {
         try {
             PosixFileAttributes attributes = Files.readAttributes(path, PosixFileAttributes.class);
-            return "it belongs to " + attributes.owner().getName() + ":"
+            return "owner " + attributes.owner().getName() + ":"
                     + attributes.group().getName() + ", mode "
                     + PosixFilePermissions.toString(attributes.permissions());
         } catch (IOException | UnsupportedOperationException e) {
-            return "its owner is not known";
+            return "owner unknown";
         }
     }
 }

@@ -7,9 +7,9 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Notices that etcd's data directory was replaced while the agent runs. systemd mounts the {@code ReadWritePaths=} of a
- * service when it starts (systemd.exec(5)). Such a mount belongs to the old directory, so the agent cannot write to the
- * new one until it is restarted.
+ * Detects that etcd's data directory was replaced while the agent is running. systemd mounts the {@code
+ * ReadWritePaths=} of a service at startup (systemd.exec(5)). Those mounts refer to the old directory, so the agent
+ * cannot write to the new one until it restarts.
  */
 public final class SandboxMounts {
 
@@ -20,8 +20,7 @@ public final class SandboxMounts {
     }
 
     /**
-     * Remembers which directories are writable now. One that exists and is not writable now never was for this agent,
-     * so it is never reported.
+     * Captures the currently writable directories. Existing directories that are already read-only are never reported.
      */
     public static SandboxMounts capture(Path dataDirectory) {
         return new SandboxMounts(Stream.of(AtomicFile.requireParent(dataDirectory), dataDirectory)
@@ -29,13 +28,13 @@ public final class SandboxMounts {
                 .toList());
     }
 
-    /** Whether the agent can no longer write to the data, but could after a restart. */
+    /** Returns whether the agent has lost write access to the data and would regain it by restarting. */
     public boolean wasReplaced() {
         List<Path> existing = writablePaths.stream().filter(Files::exists).toList();
         return !existing.isEmpty() && existing.stream().noneMatch(SandboxMounts::isMounted);
     }
 
-    /** Whether the directory is mounted for the agent. Also true if that is not known, so that nothing is reported. */
+    /** Returns whether the directory is mounted in the sandbox. Returns true on error, to avoid a false report. */
     private static boolean isMounted(Path path) {
         try {
             return DataDirectory.isMountPoint(path.toRealPath(), DataDirectory.MOUNTS);

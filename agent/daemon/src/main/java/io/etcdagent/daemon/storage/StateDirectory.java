@@ -9,7 +9,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import org.jspecify.annotations.Nullable;
 
-/** The agent's state directory on this node. Only one agent at a time can use it. */
+/** The agent's state directory, which is locked for exclusive use. */
 public final class StateDirectory implements AutoCloseable {
 
     private final Path path;
@@ -21,17 +21,17 @@ public final class StateDirectory implements AutoCloseable {
     }
 
     /**
-     * Creates the directory if needed, and locks it for this process. The kernel releases the lock when the process
-     * ends, in whatever way.
+     * Creates the directory if necessary and locks it. The kernel releases the lock when the process exits or is
+     * killed.
      *
-     * @throws IOException with a message for operators, also if another agent uses the directory
+     * @throws IOException if the directory cannot be created or another agent has locked it
      */
     public static StateDirectory lock(Path path) throws IOException {
         Path directory = path.toAbsolutePath().normalize();
         try {
             Files.createDirectories(directory);
         } catch (IOException e) {
-            throw new IOException("cannot make the state directory " + directory + ": " + e.getMessage(), e);
+            throw new IOException("cannot create the state directory " + directory + ": " + e.getMessage(), e);
         }
         FileChannel channel =
                 FileChannel.open(directory.resolve("agent.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);

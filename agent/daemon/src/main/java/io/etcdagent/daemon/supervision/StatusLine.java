@@ -10,12 +10,12 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The status line that {@code systemctl status etcd-agent} shows: the operation that is running on this member,
- * otherwise the health of the cluster and the state of the unit.
+ * Formats the status line for {@code systemctl status etcd-agent}: the running operation if there is one, otherwise the
+ * cluster's health and the unit's state.
  */
 public final class StatusLine {
 
-    /** Enough for a wide terminal; etcd-agentctl status shows the rest. */
+    /** Fits a wide terminal. {@code etcd-agentctl status} shows the full text. */
     private static final int MAX_LENGTH = 240;
 
     private static final int MAX_REASON_LENGTH = 100;
@@ -23,14 +23,14 @@ public final class StatusLine {
     private StatusLine() {}
 
     /**
-     * Composes the line.
+     * Returns the status line.
      *
-     * @param pendingWork what an earlier operation left to do on this node, as a text for operators; empty for nothing
+     * @param pendingWork a description of the work left by a previous operation, if any
      */
     public static String of(HealthReport health, Optional<OperationView> operation, String pendingWork) {
         List<String> parts = new ArrayList<>();
         if (operation.isPresent()) {
-            // The latest check is left out: it is some seconds old, and etcd may have been stopped since.
+            // Omit the health, which is a few seconds old and may predate the stop of etcd.
             OperationView running = operation.get();
             parts.add(running.kind().wireName() + " of " + running.memberName() + " " + running.memberId() + ": "
                     + running.phase().wireName() + ": " + running.message());
@@ -53,7 +53,7 @@ public final class StatusLine {
     private static String describeHealth(HealthReport health) {
         long minutes = Duration.ofMillis(health.node().ageMillis()).toMinutes();
         if (health.node().stale() && minutes > 0) {
-            return "the last check is " + minutes + " min old";
+            return "health is stale (last check " + minutes + " min ago)";
         }
         String verdict = switch (health.verdict()) {
             case HEALTHY -> "healthy";

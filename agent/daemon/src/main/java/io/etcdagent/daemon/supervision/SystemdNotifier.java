@@ -19,26 +19,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sends systemd notifications about this process (sd_notify(3)). Each message uses a new socket, as in libsystemd, so
- * that messages still arrive after systemd was restarted.
+ * Sends notifications to systemd (sd_notify(3)). As in libsystemd, each message uses a new socket, so delivery survives
+ * a restart of systemd.
  */
 public final class SystemdNotifier {
 
     private static final Logger log = LoggerFactory.getLogger(SystemdNotifier.class);
 
     /**
-     * What systemd expects of this process (sd_notify(3), sd_watchdog_enabled(3)).
+     * The notification settings that systemd passed to this process (sd_notify(3), sd_watchdog_enabled(3)).
      *
-     * @param socket where systemd listens: a path, or {@code @} and an abstract name; empty if it does not
-     * @param watchdog systemd kills the process after this time without a notification; empty for never
+     * @param socket a path, or {@code @} followed by an abstract name. Empty if systemd is not listening
+     * @param watchdog the watchdog timeout, or empty if the watchdog is disabled
      */
     public record Environment(Optional<String> socket, Optional<Duration> watchdog) {
 
         /**
-         * Reads the variables that systemd has set.
+         * Parses the environment variables.
          *
-         * @param pid this process: the watchdog may be meant for another process, from which the variables were
-         *     inherited
+         * @param pid the ID of this process. The variables may have been inherited from a different watched process
          */
         public static Environment of(Map<String, String> variables, long pid) {
             Optional<String> socket =
@@ -58,9 +57,10 @@ public final class SystemdNotifier {
     private final Bootstrap bootstrap;
 
     /**
-     * @param socket a path, or {@code @} and the name of an abstract socket
-     * @param eventLoopGroup an epoll event loop group, which stays the caller's. If it is stuck nothing is sent, which is right,
-     *     because then the agent is stuck
+     * Creates a notifier.
+     *     * @param socket a path, or {@code @} followed by the name of an abstract socket
+     * @param eventLoopGroup an epoll group owned by the caller. If it stalls, nothing is sent, which correctly triggers
+     * the watchdog
      */
     public SystemdNotifier(String socket, EventLoopGroup eventLoopGroup) {
         this.address = new DomainSocketAddress(socket.startsWith("@") ? "\0" + socket.substring(1) : socket);
@@ -70,15 +70,15 @@ public final class SystemdNotifier {
                 .handler(new ChannelInitializer<>() {
                     @Override
                     protected void initChannel(Channel channel) {
-                        // Nothing is ever received.
+                        // The channel is write-only.
                     }
                 });
     }
 
     /**
-     * Sends a message, and returns at once without waiting for the result.
+     * Sends a message asynchronously.
      *
-     * @param assignments lines {@code NAME=VALUE} as in sd_notify(3)
+     * @param assignments {@code NAME=VALUE} lines as in sd_notify(3)
      */
     public void send(String assignments) {
         try {
@@ -94,14 +94,13 @@ public final class SystemdNotifier {
                 }
             });
         } catch (RejectedExecutionException e) {
-            log.warn("systemd could not be told {}: {}", assignments.replace('\n', ' '), e.toString());
+            log.warn("Cannot send {} to systemd: {}", assignments.replace('\n', ' '), e.toString());
         }
     }
 
     private static void logIfFailed(ChannelFuture future, String assignments) {
         if (!future.isSuccess()) {
-            log.warn(
-                    "systemd could not be told {}: {}", assignments.replace('\n', ' '), String.valueOf(future.cause()));
+            log.warn("Cannot send {} to systemd: {}", assignments.replace('\n', ' '), String.valueOf(future.cause()));
         }
     }
 }

@@ -19,26 +19,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps systemd informed, on a thread of its own: that the agent is ready, what it is doing, and that it is alive, as
- * long as none of its threads is stuck. Without these signs of life systemd kills the agent and starts a new one, which
- * resumes the work. A stuck agent is worse than none: it keeps its socket and state directory, and nobody else starts
- * an etcd that it stopped.
+ * Reports readiness and status to systemd from a dedicated thread, and sends watchdog keep-alives as long as no thread
+ * is stuck. Without them, systemd restarts the agent, which then resumes its work. A stuck agent is worse than a dead
+ * one, because it holds on to its socket and state directory and does not restart an etcd that it stopped.
  */
 public final class Watchdog implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(Watchdog.class);
 
-    /** The default interval of health checks. Between two of them the status line hardly changes. */
+    /** Matches the default health check interval, since the status line rarely changes between checks. */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
 
-    /** Short, because whoever started the agent may be waiting until it is ready. */
+    /** Short, because {@code systemctl start} blocks until the agent is ready. */
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(1);
 
     private static final int MAX_STACK_FRAMES = 12;
 
     /**
-     * A thread that has made no progress for this long counts as stuck. The longest step is to stop etcd (90 s) and, if
-     * that fails, to start it again. All other calls to systemd and etcd have deadlines of some seconds.
+     * The time without progress after which a thread counts as stuck. The longest step is stopping etcd (90 s) and, if
+     * that fails, starting it again. All other calls to systemd and etcd time out within seconds.
      */
     public static final Duration STALL_TIMEOUT = Duration.ofSeconds(200);
 
@@ -60,14 +59,14 @@ public final class Watchdog implements AutoCloseable {
     private Deadline nextKeepAlive;
 
     /**
-     * Sends nothing before {@link #start}.
+     * Creates a watchdog.
      *
-     * @param systemd sends lines {@code NAME=VALUE} as in sd_notify(3)
-     * @param timeout systemd kills an agent that has given no sign of life for this long; empty if it expects none
-     * @param eventLoop the event loop of the control socket. The agent is ready once it and a worker have run a task
-     * @param stallTimeout {@link #STALL_TIMEOUT}
-     * @param otherThreads the other threads that the agent cannot do without, by the beginning of their names, each with the
-     *     time since it last made progress. Must not block
+     * @param systemd sends {@code NAME=VALUE} lines as in sd_notify(3)
+     * @param timeout systemd's watchdog timeout, or empty if it is disabled
+     * @param eventLoop the control socket's event loop. The agent is ready once it and a worker have each run a task
+     * @param stallTimeout {@link #STALL_TIMEOUT}, except in tests
+     * @param otherThreads the other essential threads by name prefix, each with a non-blocking supplier of the time
+     * since its last progress
      */
     public Watchdog(
             Consumer<String> systemd,
@@ -97,18 +96,17 @@ public final class Watchdog implements AutoCloseable {
         loop.start();
     }
 
-    /** Tells systemd that this agent is shutting down. From then on systemd expects no signs of life. */
+    /** Notifies systemd that the agent is stopping, after which it expects no more keep-alives. */
     @Override
     public void close() {
         loop.close();
-        systemd.accept("STOPPING=1\nSTATUS=shutting down; etcd is left as it is");
+        systemd.accept("STOPPING=1\nSTATUS=shutting down (etcd is not affected)");
     }
 
     Duration poll() {
         eventLoop.submit();
         worker.submit();
-        // The probe may wait in the queue behind slow requests. Any request that was finished proves progress just as
-        // well.
+        // The probe task may be queued behind slow requests, so any completed request also counts as progress.
         if (workers.getCompletedTaskCount() != completedRequests) {
             completedRequests = workers.getCompletedTaskCount();
             worker.heartbeat.recordProgress();
@@ -120,7 +118,7 @@ public final class Watchdog implements AutoCloseable {
         if (timeout.isPresent() && nextKeepAlive.isExpired()) {
             sendKeepAlive(timeout.get());
         }
-        // Comes last, because an error in it ends this round.
+        // Update the status last, so that an exception here cannot suppress the keep-alive.
         String line = status.get();
         if (!line.equals(sentStatus)) {
             systemd.accept("STATUS=" + line);
@@ -129,7 +127,7 @@ public final class Watchdog implements AutoCloseable {
         return ready ? pollInterval() : STARTUP_POLL_INTERVAL;
     }
 
-    /** A sign of life is due after half of systemd's timeout. Checks several times within that. */
+    /** Polls several times per keep-alive interval, which is half of the watchdog timeout. */
     private Duration pollInterval() {
         return timeout.map(watchdogTimeout -> watchdogTimeout.dividedBy(8))
                 .filter(interval -> interval.compareTo(POLL_INTERVAL) < 0)
@@ -137,8 +135,8 @@ public final class Watchdog implements AutoCloseable {
     }
 
     /**
-     * Sends a sign of life, unless a thread is stuck. Then it checks again soon, because the thread may continue before
-     * systemd's timeout.
+     * Sends a keep-alive unless a thread is stuck. In that case the next poll retries, because the thread may recover
+     * before the watchdog timeout.
      */
     private void sendKeepAlive(Duration watchdogTimeout) {
         Map<String, Duration> stuck = new TreeMap<>();
@@ -150,12 +148,11 @@ public final class Watchdog implements AutoCloseable {
         });
         if (stuck.isEmpty()) {
             systemd.accept("WATCHDOG=1");
-            // The interval that sd_watchdog_enabled(3) recommends.
+            // The interval recommended by sd_watchdog_enabled(3).
             nextKeepAlive = time.after(watchdogTimeout.dividedBy(2));
         } else if (!reportedStuck) {
             stuck.forEach((namePrefix, stalledFor) -> log.error(
-                    "the thread {} has made no progress for {} s; unless it continues, systemd kills and restarts this"
-                            + " agent; {}",
+                    "Thread {} has made no progress for {} s. Unless it recovers, systemd will restart the agent. Stack: {}",
                     namePrefix,
                     stalledFor.toSeconds(),
                     formatStackTrace(namePrefix)));
@@ -163,14 +160,14 @@ public final class Watchdog implements AutoCloseable {
         reportedStuck = !stuck.isEmpty();
     }
 
-    /** The stack traces of all threads whose names begin with this text, in one line. */
+    /** Returns the stack traces of all threads with the given name prefix, on one line. */
     private static String formatStackTrace(String namePrefix) {
         String traces = Thread.getAllStackTraces().entrySet().stream()
                 .filter(entry -> entry.getKey().getName().startsWith(namePrefix))
                 .map(Watchdog::formatStackTrace)
                 .sorted()
                 .collect(Collectors.joining("; "));
-        return traces.isEmpty() ? "there is no thread " + namePrefix : traces;
+        return traces.isEmpty() ? "no thread named " + namePrefix : traces;
     }
 
     private static String formatStackTrace(Map.Entry<Thread, StackTraceElement[]> entry) {
@@ -182,8 +179,8 @@ public final class Watchdog implements AutoCloseable {
     }
 
     /**
-     * Runs empty tasks on an executor to see whether it makes progress. Only one at a time, so that a stuck executor is
-     * not flooded with them.
+     * Submits no-op tasks to check that an executor makes progress. At most one is outstanding, so a stuck executor is
+     * not flooded.
      */
     private static final class Probe {
 
@@ -208,10 +205,10 @@ public final class Watchdog implements AutoCloseable {
                     hasRun = true;
                     queued = false;
                 });
-                // Count from now on, because the whole machine may have been suspended before.
+                // Measure from now, in case the host was suspended.
                 heartbeat.recordProgress();
             } catch (RejectedExecutionException e) {
-                // As long as the queue is full, finished requests prove progress.
+                // While the queue is full, completed requests show progress.
                 queued = false;
             }
         }

@@ -1,3 +1,3 @@
-/** Tells systemd that the agent is ready, what it is doing, that it is alive, and that it is shutting down. */
+/** Reports the agent's readiness, status, liveness and shutdown to systemd. */
 @org.jspecify.annotations.NullMarked
 package io.etcdagent.daemon.supervision;

@@ -4,10 +4,9 @@ import java.time.Duration;
 import java.util.function.LongSupplier;
 
 /**
- * A moment on a monotonic clock. Steps of the wall clock do not move it.
+ * A point in time on a monotonic clock, unaffected by wall-clock adjustments.
  *
- * @param atNanos the moment, in the clock's nanoseconds
- * @param clock nanoseconds from an arbitrary origin, as {@link System#nanoTime} gives them
+ * @param clock a source of nanoseconds, such as {@link System#nanoTime}
  */
 public record Deadline(long atNanos, LongSupplier clock) {
 
@@ -15,7 +14,7 @@ public record Deadline(long atNanos, LongSupplier clock) {
         return new Deadline(clock.getAsLong() + duration.toNanos(), clock);
     }
 
-    /** The time that is left; negative after the deadline. */
+    /** Returns the remaining time, which is negative after the deadline. */
     public Duration remaining() {
         return Duration.ofNanos(atNanos - clock.getAsLong());
     }
@@ -24,7 +23,7 @@ public record Deadline(long atNanos, LongSupplier clock) {
         return atNanos - clock.getAsLong() <= 0;
     }
 
-    /** The time that is left, but not more than the limit, and never negative. */
+    /** Returns the remaining time, clamped between zero and the limit. */
     public Duration remainingAtMost(Duration limit) {
         Duration remaining = remaining();
         if (remaining.isNegative()) {

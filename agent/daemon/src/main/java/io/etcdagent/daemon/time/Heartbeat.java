@@ -3,17 +3,13 @@ package io.etcdagent.daemon.time;
 import java.time.Duration;
 import java.util.function.LongSupplier;
 
-/** Remembers when a thread last made progress, so that another thread can see whether it is stuck. */
+/** Tracks when a thread last made progress, so that other threads can detect a stall. */
 public final class Heartbeat {
 
     private final LongSupplier nanoClock;
     private volatile long lastProgressNanos;
 
-    /**
-     * Counts as the first beat.
-     *
-     * @param nanoClock {@link System#nanoTime}
-     */
+    /** Creates a heartbeat whose last progress is now. */
     public Heartbeat(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
         this.lastProgressNanos = nanoClock.getAsLong();
@@ -23,7 +19,6 @@ public final class Heartbeat {
         lastProgressNanos = nanoClock.getAsLong();
     }
 
-    /** The time since the last beat. */
     public Duration timeSinceProgress() {
         return Duration.ofNanos(Math.max(0, nanoClock.getAsLong() - lastProgressNanos));
     }

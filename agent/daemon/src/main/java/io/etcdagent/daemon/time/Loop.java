@@ -1,22 +1,21 @@
 package io.etcdagent.daemon.time;
 
 import java.time.Duration;
-import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Repeats a piece of work on a thread of its own.
+ * Runs a task repeatedly on a dedicated thread.
  *
- * <p>If a round fails with an internal error, the error is logged and the next round comes all the same: other parts of
- * the agent rely on the loop, and most of its work may still be possible.
+ * <p>A runtime exception is logged and does not stop the loop, because other components depend on it.
  */
 public final class Loop implements AutoCloseable {
 
-    /** One round of the work. */
+    /** One iteration of the loop. */
     @FunctionalInterface
     public interface Task {
-        /** Does what is due, and returns the pause until the next round. {@link Loop#wake} ends the pause early. */
+        /** Runs the task and returns the delay until the next run. {@link Loop#wake} cuts the delay short. */
         Duration run() throws InterruptedException;
     }
 
@@ -29,13 +28,10 @@ public final class Loop implements AutoCloseable {
     private final Time time;
     private final Time.Signal wakeUp;
     private final Heartbeat heartbeat;
+    private final DedupLogger errorLog = new DedupLogger(log);
     private volatile boolean closed;
-    private volatile Optional<Time.Worker> worker = Optional.empty();
+    private volatile Time.@Nullable Worker worker;
 
-    /** The last error that was logged: if it repeats, it must not fill the log. Only the loop's thread uses this. */
-    private String lastDefect = "";
-
-    /** Does nothing before {@link #start}. */
     public Loop(String name, Task task, Time time) {
         this.name = name;
         this.task = task;
@@ -45,17 +41,15 @@ public final class Loop implements AutoCloseable {
     }
 
     public void start() {
-        worker = Optional.of(time.start(name, this::runLoop));
+        worker = time.start(name, this::runLoop);
     }
 
-    /** Starts the next round now, or right after the one that is running. */
+    /** Runs the task immediately, or right after the current run. */
     public void wake() {
         wakeUp.raise();
     }
 
-    /**
-     * The time since the last round began. If it is longer than a round and the pause after it take, the loop is stuck.
-     */
+    /** Returns the time since the last run started. If this exceeds one run plus its delay, the loop is stuck. */
     public Duration timeSinceProgress() {
         return heartbeat.timeSinceProgress();
     }
@@ -63,7 +57,7 @@ public final class Loop implements AutoCloseable {
     private void runLoop() {
         try {
             while (true) {
-                // This round serves all calls of wake() so far.
+                // Consume pending wake-ups, which this run satisfies.
                 wakeUp.await(Duration.ZERO);
                 if (closed) {
                     return;
@@ -72,39 +66,38 @@ public final class Loop implements AutoCloseable {
                 wakeUp.await(runOnce());
             }
         } catch (InterruptedException e) {
-            log.debug("the loop {} ends", name);
+            log.debug("Loop {} stopped", name);
         }
     }
 
     private Duration runOnce() throws InterruptedException {
         try {
             Duration delay = task.run();
-            lastDefect = "";
+            errorLog.reset();
             return delay;
         } catch (RuntimeException e) {
-            if (!e.toString().equals(lastDefect)) {
-                lastDefect = e.toString();
-                log.error("the loop {} continues after an internal error", name, e);
-            }
+            errorLog.error("Unexpected error in loop {}, will retry", name, e);
             return ERROR_BACKOFF;
         }
     }
 
-    /** Interrupts the round that is running, and waits some seconds for its end. */
+    /** Interrupts the current run and waits a bounded time for the thread to exit. */
     @Override
     public void close() {
         closed = true;
-        worker.ifPresent(thread -> {
-            // Both, because something in a round may swallow the interrupt.
-            wakeUp.raise();
-            thread.interrupt();
-            try {
-                if (!thread.join(SHUTDOWN_TIMEOUT)) {
-                    log.warn("the loop {} does not end, and is left behind", name);
-                }
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
+        Time.Worker thread = worker;
+        if (thread == null) {
+            return;
+        }
+        // Signal as well as interrupt, in case the task swallows the interrupt.
+        wakeUp.raise();
+        thread.interrupt();
+        try {
+            if (!thread.join(SHUTDOWN_TIMEOUT)) {
+                log.warn("Loop {} did not stop in time, abandoning its thread", name);
             }
-        });
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
     }
 }

@@ -6,7 +6,7 @@ import java.time.Instant;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
-/** This machine's clocks and threads. */
+/** The system's real clocks and threads. */
 public class SystemTime implements Time {
 
     private final Clock clock = Clock.systemUTC();
@@ -34,7 +34,7 @@ public class SystemTime implements Time {
 
             @Override
             public boolean join(Duration timeout) throws InterruptedException {
-                // Zero would mean forever.
+                // A timeout of zero would wait forever.
                 thread.join(Math.max(1, timeout.toMillis()));
                 return !thread.isAlive();
             }

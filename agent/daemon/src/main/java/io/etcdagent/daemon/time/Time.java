@@ -5,63 +5,59 @@ import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 
 /**
- * The agent's clocks, threads and waits. Code that uses only these also runs in a simulation, where a test controls the
- * time and the order of events.
+ * Abstracts clocks, threads and waiting. Code that uses only this interface can run in a deterministic simulation.
  *
  * <p>Never wait while holding a lock that another thread may need.
  */
 public interface Time {
 
-    /** The wall clock's time, for people to read. It may jump. */
+    /** Returns the wall-clock time, for display only. It may jump. */
     Instant now();
 
-    /** The wall clock's time in ISO 8601, to the millisecond. */
+    /** Returns the wall-clock time in ISO 8601, with millisecond precision. */
     default String timestamp() {
         return now().truncatedTo(ChronoUnit.MILLIS).toString();
     }
 
-    /** Nanoseconds since an arbitrary origin; they never go back. See {@link System#nanoTime}. */
+    /** Returns monotonic nanoseconds from an arbitrary origin. See {@link System#nanoTime}. */
     long nanos();
 
-    /** The deadline that ends after this duration. */
+    /** Returns a deadline that expires after the given duration. */
     default Deadline after(Duration duration) {
         return Deadline.after(duration, this::nanos);
     }
 
-    /** Starts a thread that does not keep the process alive. */
+    /** Starts a daemon thread. */
     Worker start(String name, Runnable task);
 
-    /** Creates a signal to wait for. */
+    /** Creates a new signal. */
     Signal signal();
 
     /** A running thread. */
     interface Worker {
 
-        /** Interrupts the thread, also while it waits. */
         void interrupt();
 
         /**
-         * Waits until the thread has ended.
+         * Waits for the thread to exit.
          *
-         * @return whether it has ended in time
+         * @return whether it exited before the timeout
          */
         boolean join(Duration timeout) throws InterruptedException;
     }
 
-    /** One thread waits for it, and any thread may raise it. */
+    /** An auto-reset event that one thread waits for and any thread may raise. */
     interface Signal {
 
         /**
-         * Ends the current wait or, if nobody waits, the next one. Raising it several times before a wait ends only
-         * that wait.
+         * Ends the current wait, or the next one if no thread is waiting. Repeated calls before a wait are coalesced.
          */
         void raise();
 
         /**
-         * Waits until the signal is raised.
+         * Waits until the signal is raised. A zero timeout polls without blocking.
          *
-         * @return whether it was raised; false if the time is up. With a duration of zero this only checks, without
-         *     waiting
+         * @return true if the signal was raised, false on timeout
          */
         boolean await(Duration timeout) throws InterruptedException;
     }

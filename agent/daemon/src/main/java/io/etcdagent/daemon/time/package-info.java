@@ -1,4 +1,4 @@
-/** Clocks, threads and waits. Tests replace them by a simulated {@link Time}. */
+/** Clocks, threads and waiting. Tests substitute a simulated {@link Time}. */
 @NullMarked
 package io.etcdagent.daemon.time;
 

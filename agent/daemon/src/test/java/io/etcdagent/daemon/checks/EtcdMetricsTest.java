@@ -70,7 +70,7 @@ class EtcdMetricsTest {
     void parse_unrelatedPage_throws() {
         IOException e = assertThrows(IOException.class, () -> EtcdMetrics.parse("<html>\n", 0));
 
-        assertTrue(String.valueOf(e.getMessage()).contains("not etcd's metrics page"), e::toString);
+        assertTrue(String.valueOf(e.getMessage()).contains("not from etcd"), e::toString);
     }
 
     @ParameterizedTest

@@ -54,8 +54,8 @@ class HealthChecksTest {
 
     private static Stream<Case> nodeCases() {
         return Stream.of(
-                of(Check.DISK_FREE, node().disk(10_000 * MIB, 900 * MIB), WARNING, "9.0 %"),
-                of(Check.DISK_FREE, node().disk(10_000 * MIB, 1000 * MIB), OK, "10.0 %"),
+                of(Check.DISK_FREE, node().disk(10_000 * MIB, 900 * MIB), WARNING, "(9%, threshold 10%)"),
+                of(Check.DISK_FREE, node().disk(10_000 * MIB, 1000 * MIB), OK, "(10%, "),
                 // Less than two segments are left, although that is a larger share than on the other disk.
                 of(
                         Check.DISK_FREE,
@@ -63,10 +63,10 @@ class HealthChecksTest {
                         CRITICAL,
                         "127.0 MiB of 200.0 MiB"),
                 of(Check.DISK_FREE, node().unreadableDisk(), UNKNOWN, "stale handle"),
-                of(Check.OPEN_FILES, node(), OK, "no more clients at 874"),
-                of(Check.OPEN_FILES, node().openFiles(720), WARNING, "720 files"),
+                of(Check.OPEN_FILES, node(), OK, "100 of 874 usable"),
+                of(Check.OPEN_FILES, node().openFiles(720), WARNING, "720 of 874"),
                 of(Check.OPEN_FILES, node().openFiles(870), CRITICAL, "LimitNOFILE=65536"),
-                of(Check.PROGRAM_REPLACED, node(), OK, "on the disk"),
+                of(Check.PROGRAM_REPLACED, node(), OK, "matches the one on disk"),
                 of(
                         Check.PROGRAM_REPLACED,
                         node().program("/usr/bin/etcd (deleted)"),
@@ -76,7 +76,7 @@ class HealthChecksTest {
                         Check.QUOTA_USE,
                         node().backend(1, 1700 * MIB, 1600 * MIB),
                         WARNING,
-                        "1.7 GiB of its quota of 2.0 GiB (83.0 %)"),
+                        "1.7 GiB of a 2.0 GiB quota (83%, threshold 80%)"),
                 of(
                         Check.QUOTA_USE,
                         node().backend(1, 1950 * MIB, 1600 * MIB),
@@ -85,7 +85,7 @@ class HealthChecksTest {
                 // Only another member's backend is nearly full.
                 of(Check.QUOTA_USE, node().backend(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
                 of(Check.QUOTA_USE, node().quota(-1), OK, "This member has no quota."),
-                of(Check.QUOTA_USE, node().withoutMetrics(), UNKNOWN, "no answer"));
+                of(Check.QUOTA_USE, node().withoutMetrics(), UNKNOWN, "timed out"));
     }
 
     private static Stream<Case> etcdMetricsCases() {
@@ -94,14 +94,14 @@ class HealthChecksTest {
                         Check.FSYNC_LATENCY,
                         node().fsyncs(900, 100),
                         WARNING,
-                        "In the last 5 min an fsync of its log took no longer than 243.2 ms in 99 % of 1000 cases."),
-                of(Check.FSYNC_LATENCY, node().commits(900, 100), OK, "2.0 ms"),
-                of(Check.FSYNC_LATENCY, node().fsyncs(98, 1), UNKNOWN, "too little was written"),
-                of(Check.FSYNC_LATENCY, node().fsyncs(0, 0), OK, "Nothing was written"),
-                of(Check.FSYNC_LATENCY, node().withoutMetrics(), UNKNOWN, "no answer"),
-                of(Check.FSYNC_LATENCY, node().justStarted(), UNKNOWN, "not been read twice"),
+                        "WAL fsync p99 is 243.2 ms (threshold 10 ms)."),
+                of(Check.FSYNC_LATENCY, node().commits(900, 100), OK, "p99 is 2 ms"),
+                of(Check.FSYNC_LATENCY, node().fsyncs(98, 1), UNKNOWN, "too few samples (99 in the last 5 min)"),
+                of(Check.FSYNC_LATENCY, node().fsyncs(0, 0), OK, "No writes"),
+                of(Check.FSYNC_LATENCY, node().withoutMetrics(), UNKNOWN, "timed out"),
+                of(Check.FSYNC_LATENCY, node().justStarted(), UNKNOWN, "second scrape"),
                 of(Check.COMMIT_LATENCY, node().commits(900, 100), WARNING, "iostat"),
-                of(Check.COMMIT_LATENCY, node().fsyncs(900, 100), OK, "2.0 ms"),
+                of(Check.COMMIT_LATENCY, node().fsyncs(900, 100), OK, "p99 is 2 ms"),
                 of(Check.LEADER_CHANGES, node().leaderChanges(5, 8), OK, "3 leader changes"),
                 of(Check.LEADER_CHANGES, node().leaderChanges(5, 9), WARNING, "4 leader changes in the last 60 min"),
                 // The first leader is not a change.
@@ -119,30 +119,30 @@ class HealthChecksTest {
                         node().certificate("peer.pem", ofDays(6)).certificate("own.pem", ofDays(900)),
                         WARNING,
                         "/pki/peer.pem expires at 2026-11-29T06:00:00Z"),
-                expiry(node().certificate("peer.pem", ofHours(23)), CRITICAL, "Renew it"),
+                expiry(node().certificate("peer.pem", ofHours(23)), CRITICAL, "Renew the certificate"),
                 expiry(node().certificate("peer.pem", ofDays(-1)), CRITICAL, "/pki/peer.pem expired at"),
                 expiry(
                         node().authorities("ca.pem", ofDays(900), ofDays(30)),
                         OK,
-                        "Next of 2 certificates: /pki/ca.pem, that of CN=1, expires at"),
+                        "Earliest expiry of 2 certificates: /pki/ca.pem (CN=1) expires at"),
                 // An expired authority next to a valid one.
                 expiry(
                         node().authorities("ca.pem", ofDays(-3), ofDays(900)),
                         WARNING,
-                        "/pki/ca.pem, that of CN=0, expired at 2026-11-20T06:00:00Z."),
+                        "/pki/ca.pem (CN=0) expired at 2026-11-20T06:00:00Z."),
                 // The last authority expires within a day.
                 expiry(
                         node().authorities("ca.pem", ofDays(-3), ofHours(23)),
                         CRITICAL,
-                        "/pki/ca.pem, that of CN=0, expired at 2026-11-20T06:00:00Z; /pki/ca.pem, that of CN=1, expires"),
+                        "/pki/ca.pem (CN=0) expired at 2026-11-20T06:00:00Z. /pki/ca.pem (CN=1) expires"),
                 expiry(
                         node().certificate("peer.pem", ofDays(90), ofDays(-1)),
                         WARNING,
-                        "/pki/peer.pem, that of CN=1, expired at"),
+                        "/pki/peer.pem (CN=1) expired at"),
                 expiry(
                         node().certificate("peer.pem", ofDays(-1), ofDays(90)),
                         CRITICAL,
-                        "/pki/peer.pem, that of CN=0, expired at"),
+                        "/pki/peer.pem (CN=0) expired at"),
                 expiry(
                         node().certificate("own.pem", ofDays(8)).unreadableCertificate("peer.pem"),
                         UNKNOWN,
@@ -155,13 +155,13 @@ class HealthChecksTest {
                         Check.FRAGMENTATION,
                         node().backend(2, 400 * MIB, 100 * MIB),
                         WARNING,
-                        "m2 (8000000000000002) has the largest share of free pages: 300.0 MiB of 400.0 MiB"),
+                        "75% on m2 (8000000000000002): 300.0 MiB of 400.0 MiB"),
                 of(Check.FRAGMENTATION, node().backend(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
-                of(Check.FRAGMENTATION, node().backend(2, 99 * MIB, MIB), OK, "over 100 MiB"),
+                of(Check.FRAGMENTATION, node().backend(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
                 // As 3.3 reports it.
                 of(Check.FRAGMENTATION, node().backend(2, 400 * MIB, 0), OK, "No member reports"),
                 of(Check.RAFT_LAG, node().applied(2, 5000, 4000), OK, "1000 entries"),
-                of(Check.RAFT_LAG, node().applied(2, 5000, 3999), WARNING, "m2 (8000000000000002) is furthest behind"),
+                of(Check.RAFT_LAG, node().applied(2, 5000, 3999), WARNING, "1001 entries, on m2 (8000000000000002)"),
                 // This check leaves learners out.
                 of(Check.RAFT_LAG, node().learner(4).applied(4, 5000, 10), OK, "0 entries"));
     }
@@ -175,7 +175,7 @@ class HealthChecksTest {
         String text = view.message() + " " + view.remedy();
         assertTrue(text.contains(testCase.text()), text);
         boolean needsRemedy = view.state() == WARNING || view.state() == CRITICAL;
-        assertEquals(needsRemedy, view.remedy() != null, "a remedy exactly where something is to be done: " + view);
+        assertEquals(needsRemedy, view.remedy() != null, "only warnings and critical results have a remedy: " + view);
     }
 
     @Test
@@ -218,11 +218,11 @@ class HealthChecksTest {
     void views_staleOrMissingMeasurement_isUnknown(Check check) {
         CheckView stale = node().measuredAgo(Duration.ofMinutes(4)).view(check);
         assertEquals(UNKNOWN, stale.state(), stale::toString);
-        assertTrue(stale.message().contains("the next one hangs"), stale::message);
+        assertTrue(stale.message().contains("stuck for 4 min"), stale::message);
 
         CheckView missing = node().neverMeasured().view(check);
         assertEquals(UNKNOWN, missing.state(), missing::toString);
-        assertTrue(missing.message().contains("just started"), missing::message);
+        assertTrue(missing.message().contains("first measurement"), missing::message);
     }
 
     @Test

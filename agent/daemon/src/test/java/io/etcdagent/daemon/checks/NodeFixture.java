@@ -118,7 +118,7 @@ final class NodeFixture {
     }
 
     NodeFixture withoutMetrics() {
-        failure = Optional.of("no answer");
+        failure = Optional.of("timed out");
         quota = OptionalLong.empty();
         return this;
     }

@@ -99,7 +99,8 @@ class NodeMonitorIT {
         assertTrue(
                 disks.get(0).free() > 0 && disks.get(0).free() <= disks.get(0).total(), disks::toString);
         assertTrue(
-                disks.get(1).failure().orElseThrow().contains(missing + " cannot be checked"), disks.get(1)::toString);
+                disks.get(1).failure().orElseThrow().contains("cannot query the file system of " + missing),
+                disks.get(1)::toString);
     }
 
     @Test

@@ -86,37 +86,36 @@ class HealthReporterTest {
                         threeMembers().readFails(1).unreachable(2).unreachable(3),
                         UNAVAILABLE,
                         UNAVAILABLE,
-                        "None of the 3 voters serves linearizable reads"),
-                new Case(learnerServes, UNAVAILABLE, UNAVAILABLE, "None of the 1 voters"),
-                degraded(threeMembers().alarm(2, "NOSPACE"), "Alarm NOSPACE at " + M2 + "; see: etcd-agentctl alarms."),
+                        "No voter serves linearizable reads: the quorum (2 of 3)"),
+                new Case(learnerServes, UNAVAILABLE, UNAVAILABLE, "the quorum (1 of 1) is lost"),
                 degraded(
-                        threeMembers().alarmsUnavailable(),
-                        "The alarms could not be read: no healthy member could be asked."),
+                        threeMembers().alarm(2, "NOSPACE"),
+                        "Alarm NOSPACE is active on " + M2 + ". See: etcd-agentctl alarms"),
+                degraded(threeMembers().alarmsUnavailable(), "Cannot read the alarms: no healthy member is available."),
                 degraded(
                         threeMembers().alarmsUnavailable().reportsError(2, "alarm:NOSPACE"),
                         M2 + " reports errors: alarm:NOSPACE"),
                 degraded(
                         ClusterFixture.of(2).unstarted(3, false),
                         "(unstarted) (8000000000000003) was added but has not joined yet."),
-                degraded(ClusterFixture.of(2).learner(3), M3 + " is a learner: it is still joining, and has no vote."),
+                degraded(ClusterFixture.of(2).learner(3), M3 + " is a learner that has not been promoted."),
                 degraded(
                         threeMembers().version(3, "3.5.9"),
-                        "The members run different versions of etcd: 3.4.23 at " + M1 + ", " + M2 + "; 3.5.9 at " + M3
-                                + "."),
+                        "Members run different etcd versions: 3.4.23 on " + M1 + ", " + M2 + "; 3.5.9 on " + M3 + "."),
                 degraded(threeMembers().inCluster(3, OTHER_CLUSTER), M3 + " belongs to another cluster (bad)."),
                 degraded(
                         threeMembers().reportsMemberId(3, id(1)),
                         M3 + " is unreachable: member 8000000000000001 responds at its URL."),
-                degraded(twoLeaders, "No leader is known to " + M2 + "."),
+                degraded(twoLeaders, "No leader is reported by " + M2 + "."),
                 degraded(
                         twoLeaders,
-                        "The members name different leaders: " + M1 + " is named by " + M1 + "; " + M3 + " is named by "
-                                + M3 + "."),
+                        "Members disagree about the leader: " + M1 + " according to " + M1 + "; " + M3
+                                + " according to " + M3 + "."),
                 new Case(
                         threeMembers().listAge(Duration.ofSeconds(90)),
                         DEGRADED,
                         DEGRADED,
-                        "The member list is not confirmed by a quorum; it is 90 s old."),
+                        "The member list was last confirmed by a quorum 90 s ago."),
                 new Case(threeMembers().unreachable(1), DEGRADED, UNAVAILABLE, M1 + " is unreachable: refused."));
     }
 
@@ -215,11 +214,11 @@ class HealthReporterTest {
                 new UnitState(ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, "exit-code", 1, 0);
         assertNode(
                 DEGRADED,
-                "etcd.service is failed (failed), result exit-code; see: journalctl -u etcd.service -n 50",
+                "etcd.service is failed (failed), result exit-code. See: journalctl -u etcd.service -n 50",
                 threeMembers().unit(Optional.of(failed)));
         assertNode(
                 DEGRADED,
-                "The state of etcd.service could not be read: systemctl did not answer within 5 s",
+                "Cannot read the state of etcd.service: systemctl did not answer within 5 s",
                 threeMembers().unit(Optional.empty()));
         assertNode(
                 UNAVAILABLE,

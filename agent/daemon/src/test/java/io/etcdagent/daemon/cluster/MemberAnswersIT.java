@@ -119,7 +119,7 @@ class MemberAnswersIT {
                 "that answer",
                 TIMEOUT,
                 () -> observer.probe()
-                        .queryAll(
+                        .query(
                                 new ProbeTarget(Optional.of(targetId), List.of(endpoints)),
                                 expectedCluster,
                                 Deadline.after(TIMEOUT, System::nanoTime)),

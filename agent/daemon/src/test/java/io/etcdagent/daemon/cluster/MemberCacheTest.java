@@ -130,11 +130,11 @@ class MemberCacheTest {
             strings = {
                 "not json",
                 "{}",
-                "{\"version\":2,\"clusterId\":\"1\",\"knownAt\":\"2026-11-23T12:00:00Z\",\"members\":[]}",
-                "{\"version\":1,\"clusterId\":\"xyz\",\"knownAt\":\"2026-11-23T12:00:00Z\",\"members\":[]}",
-                "{\"version\":1,\"clusterId\":\"1\",\"knownAt\":\"yesterday\",\"members\":[]}",
-                "{\"version\":1,\"clusterId\":\"1\",\"knownAt\":\"2026-11-23T12:00:00Z\"}",
-                "{\"version\":1,\"clusterId\":\"1\",\"knownAt\":\"2026-11-23T12:00:00Z\",\"members\":[{\"id\":\"1\"}]}"
+                "{\"version\":2,\"clusterId\":\"1\",\"confirmedAt\":\"2026-11-23T12:00:00Z\",\"members\":[]}",
+                "{\"version\":1,\"clusterId\":\"xyz\",\"confirmedAt\":\"2026-11-23T12:00:00Z\",\"members\":[]}",
+                "{\"version\":1,\"clusterId\":\"1\",\"confirmedAt\":\"yesterday\",\"members\":[]}",
+                "{\"version\":1,\"clusterId\":\"1\",\"confirmedAt\":\"2026-11-23T12:00:00Z\"}",
+                "{\"version\":1,\"clusterId\":\"1\",\"confirmedAt\":\"2026-11-23T12:00:00Z\",\"members\":[{\"id\":\"1\"}]}"
             })
     void open_malformedFile_movesItAside(String text) throws IOException {
         Files.writeString(file(), text);

@@ -149,7 +149,7 @@ class OtherClustersTest {
                 return (EtcdConnection) Proxy.newProxyInstance(
                         EtcdConnection.class.getClassLoader(),
                         new Class<?>[] {EtcdConnection.class},
-                        (proxy, method, arguments) -> method.getName().equals("knownClusterId")
+                        (proxy, method, arguments) -> method.getName().equals("cachedClusterId")
                                 ? Optional.of(lists.apply(endpoint).clusterId())
                                 : lists.apply(endpoint));
             }

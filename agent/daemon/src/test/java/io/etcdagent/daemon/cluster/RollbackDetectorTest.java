@@ -205,7 +205,7 @@ class RollbackDetectorTest {
         assertTrue(
                 json.contains("\"version\":1,\"clusterId\":\"cdf8181182ce1a\",\"memberId\":\"8000000000000001\""),
                 json);
-        assertTrue(json.contains("\"own\":{\"term\":7,\"index\":100,\"at\":\"2026-11-27T03:00:0"), json);
+        assertTrue(json.contains("\"localMark\":{\"term\":7,\"index\":100,\"observedAt\":\"2026-11-27T03:00:0"), json);
     }
 
     /** As printed by etcd 3.5.16 and 3.6, 3.4.23 with zap, 3.4.23 and 3.3.25 by default, and these under systemd. */
@@ -261,14 +261,10 @@ class RollbackDetectorTest {
     }
 
     private static ClusterView withClusterAndAge(ClusterView view, ClusterId cluster, Duration listAge) {
-        return new ClusterView(
-                view.members().map(list -> new MemberList(cluster, list.members())),
-                listAge,
-                view.localId(),
-                view.observations(),
-                view.alarms(),
-                view.alarmsFailure(),
-                view.observedAtNanos());
+        return view.toBuilder()
+                .members(view.members().map(list -> new MemberList(cluster, list.members())))
+                .listAge(listAge)
+                .build();
     }
 
     private RollbackDetector open() {

@@ -57,9 +57,8 @@ class UnitHistoryTest {
         assertEquals(ExternalChangeKind.RESTARTED, change.kind());
         assertEquals("2026-11-23T12:00:00Z", change.detectedAt());
         assertEquals(
-                "etcd.service of the local member on host1 was restarted, but not by this agent: by hand, by a"
-                        + " package, or because etcd exited; see: etcd-agentctl status; journalctl -u etcd.service -n"
-                        + " 50",
+                "etcd.service of the local member on host1 was restarted outside the agent (manually, by a package, or after"
+                        + " etcd exited). See: etcd-agentctl status; journalctl -u etcd.service -n 50",
                 change.message());
         assertEquals(Optional.of(change), history.externalChange());
     }
@@ -148,14 +147,14 @@ class UnitHistoryTest {
     void open_malformedTimestamp_movesFileAside() throws IOException {
         Files.writeString(
                 file(),
-                "{\"version\":1,\"run\":{\"bootId\":\"b\",\"running\":true},"
-                        + "\"foreign\":{\"kind\":\"restarted\",\"detectedAt\":\"today\",\"message\":\"m\"}}");
+                "{\"version\":1,\"invocation\":{\"bootId\":\"b\",\"running\":true},"
+                        + "\"externalChange\":{\"kind\":\"restarted\",\"detectedAt\":\"today\",\"message\":\"m\"}}");
 
         UnitHistory history = open();
         history.update(active("B"));
 
         assertEquals(Optional.empty(), history.externalChange());
-        assertTrue(Files.exists(directory.resolve("runs.json.unreadable-1")));
+        assertTrue(Files.exists(directory.resolve("invocations.json.unreadable-1")));
     }
 
     @Test
@@ -179,7 +178,7 @@ class UnitHistoryTest {
     }
 
     private Path file() {
-        return directory.resolve("runs.json");
+        return directory.resolve("invocations.json");
     }
 
     private static ExternalChangeKind kind(UnitHistory history) {

@@ -47,7 +47,7 @@ final class DisruptionRecordIT {
 
     @Test
     void create_lockHeld_writesRecordThatOutlivesLock() throws Exception {
-        DisruptionRecord.StoredDisruption written = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption written = record.create(claim.lockKey(), disruption("op-1"));
         claim.close();
 
         assertEquals(written, record.read().orElseThrow());
@@ -58,28 +58,28 @@ final class DisruptionRecordIT {
     void create_lockLost_throws() throws Exception {
         claim.close();
         CoordinationException e =
-                assertThrows(CoordinationException.class, () -> record.create(claim.createKey(), disruption("op-1")));
-        assertTrue(e.getMessage().contains("nothing was stopped"), e.getMessage());
+                assertThrows(CoordinationException.class, () -> record.create(claim.lockKey(), disruption("op-1")));
+        assertTrue(e.getMessage().contains("the restart lock was lost"), e.getMessage());
         assertEquals(Optional.empty(), record.read());
     }
 
     @Test
     void create_lockKeyRecreated_throws() throws Exception {
         RestartLock.LockKey staleKey = new RestartLock.LockKey(
-                claim.createKey().key(),
-                claim.createKey().createRevision() - 1,
-                claim.createKey().lease());
+                claim.lockKey().key(),
+                claim.lockKey().createRevision() - 1,
+                claim.lockKey().lease());
         assertThrows(CoordinationException.class, () -> record.create(staleKey, disruption("op-1")));
         assertEquals(Optional.empty(), record.read());
     }
 
     @Test
     void create_recordExists_throwsEvenWithLock() throws Exception {
-        record.create(claim.createKey(), disruption("op-1"));
+        record.create(claim.lockKey(), disruption("op-1"));
         claim.close();
         claim = claim();
         CoordinationException e =
-                assertThrows(CoordinationException.class, () -> record.create(claim.createKey(), disruption("op-2")));
+                assertThrows(CoordinationException.class, () -> record.create(claim.lockKey(), disruption("op-2")));
         assertTrue(e.getMessage().contains("op-1"), e.getMessage());
         assertEquals("op-1", record.read().orElseThrow().disruption().operation());
     }
@@ -87,13 +87,13 @@ final class DisruptionRecordIT {
     /** etcd refuses the second of two attempts because of what the first one wrote. */
     @Test
     void create_retried_isIdempotent() throws Exception {
-        DisruptionRecord.StoredDisruption first = record.create(claim.createKey(), disruption("op-1"));
-        assertEquals(first, record.create(claim.createKey(), disruption("op-1")));
+        DisruptionRecord.StoredDisruption first = record.create(claim.lockKey(), disruption("op-1"));
+        assertEquals(first, record.create(claim.lockKey(), disruption("op-1")));
     }
 
     @Test
     void advance_keepsToken() throws Exception {
-        DisruptionRecord.StoredDisruption created = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption created = record.create(claim.lockKey(), disruption("op-1"));
         DisruptionRecord.StoredDisruption stopped = record.advance(created, Phase.STOP);
         assertEquals(created.token(), stopped.token());
         assertNotEquals(created.modRevision(), stopped.modRevision());
@@ -102,7 +102,7 @@ final class DisruptionRecordIT {
 
     @Test
     void reread_afterLostResponse_allowsNextAdvance() throws Exception {
-        DisruptionRecord.StoredDisruption created = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption created = record.create(claim.lockKey(), disruption("op-1"));
         record.advance(created, Phase.STOP);
         assertThrows(CoordinationException.class, () -> record.advance(created, Phase.START));
         DisruptionRecord.StoredDisruption reread = record.reread(created);
@@ -115,9 +115,9 @@ final class DisruptionRecordIT {
 
     @Test
     void advanceAndClear_staleToken_changeNothing() throws Exception {
-        DisruptionRecord.StoredDisruption old = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption old = record.create(claim.lockKey(), disruption("op-1"));
         record.clear(old.token());
-        DisruptionRecord.StoredDisruption current = record.create(claim.createKey(), disruption("op-2"));
+        DisruptionRecord.StoredDisruption current = record.create(claim.lockKey(), disruption("op-2"));
         assertThrows(CoordinationException.class, () -> record.advance(old, Phase.STOP));
         record.clear(old.token());
         assertEquals(current, record.read().orElseThrow());
@@ -125,12 +125,12 @@ final class DisruptionRecordIT {
 
     @Test
     void takeOver_replacesOwnerAtomically() throws Exception {
-        DisruptionRecord.StoredDisruption restart = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption restart = record.create(claim.lockKey(), disruption("op-1"));
 
         DisruptionRecord.StoredDisruption takenOver = record.takeOver(restart, disruption("op-2"));
 
         assertEquals("op-2", takenOver.disruption().operation());
-        assertEquals(restart.token(), takenOver.token(), "it was never gone");
+        assertEquals(restart.token(), takenOver.token(), "the record was not recreated");
         assertEquals(takenOver, record.read().orElseThrow());
         assertThrows(CoordinationException.class, () -> record.advance(restart, Phase.STOP));
         assertEquals(
@@ -139,24 +139,24 @@ final class DisruptionRecordIT {
 
     @Test
     void takeOver_concurrentModification_throws() throws Exception {
-        DisruptionRecord.StoredDisruption original = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption original = record.create(claim.lockKey(), disruption("op-1"));
         DisruptionRecord.StoredDisruption current = record.advance(original, Phase.STOP);
 
         CoordinationException e =
                 assertThrows(CoordinationException.class, () -> record.takeOver(original, disruption("op-2")));
 
-        assertTrue(e.getMessage().contains("op-1 was changed by somebody else"), e.getMessage());
+        assertTrue(e.getMessage().contains("op-1 was modified concurrently"), e.getMessage());
         assertEquals(current, record.read().orElseThrow());
     }
 
     @Test
     void takeOver_recordRemovedOrRecreated_throws() throws Exception {
-        DisruptionRecord.StoredDisruption old = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption old = record.create(claim.lockKey(), disruption("op-1"));
         record.clear(old.token());
         assertThrows(CoordinationException.class, () -> record.takeOver(old, disruption("op-2")));
         assertEquals(Optional.empty(), record.read());
 
-        DisruptionRecord.StoredDisruption recreated = record.create(claim.createKey(), disruption("op-3"));
+        DisruptionRecord.StoredDisruption recreated = record.create(claim.lockKey(), disruption("op-3"));
         assertThrows(CoordinationException.class, () -> record.takeOver(old, disruption("op-2")));
         assertEquals(recreated, record.read().orElseThrow());
     }
@@ -170,7 +170,7 @@ final class DisruptionRecordIT {
                         CoordinationFixture.CALL_TIMEOUT);
         CoordinationException e = assertThrows(CoordinationException.class, record::read);
         assertTrue(e.getMessage().contains("version 2"), e.getMessage());
-        assertThrows(CoordinationException.class, () -> record.create(claim.createKey(), disruption("op-1")));
+        assertThrows(CoordinationException.class, () -> record.create(claim.lockKey(), disruption("op-1")));
         assertEquals(
                 newerJson,
                 fixture.etcd()
@@ -186,7 +186,7 @@ final class DisruptionRecordIT {
                 "the lock is held",
                 LEASE_TTL,
                 lock::queue,
-                queue -> queue.predecessor(newClaim.createKey()).isEmpty());
+                queue -> queue.predecessor(newClaim.lockKey()).isEmpty());
         return newClaim;
     }
 

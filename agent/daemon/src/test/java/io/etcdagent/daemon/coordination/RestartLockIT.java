@@ -67,11 +67,11 @@ final class RestartLockIT {
         RecordingWaitHandler handler = new RecordingWaitHandler();
         CompletableFuture<Boolean> acquired = acquireAsync(third, handler);
         Await.until("it waits", TIMEOUT, () -> handler.predecessors.size() == 1);
-        assertEquals(List.of(second.createKey().key()), handler.predecessors);
+        assertEquals(List.of(second.lockKey().key()), handler.predecessors);
 
         second.close();
         Await.until("it waits for the next one", TIMEOUT, () -> handler.predecessors.size() == 2);
-        assertEquals(List.of(second.createKey().key(), first.createKey().key()), handler.predecessors);
+        assertEquals(List.of(second.lockKey().key(), first.lockKey().key()), handler.predecessors);
         assertFalse(acquired.isDone());
 
         first.close();
@@ -146,7 +146,7 @@ final class RestartLockIT {
                     () -> {
                         // The order matters: a place that was trusted before the look may rightly be gone when the look
                         // ends.
-                        boolean expired = !observer.queue().contains(claim.createKey());
+                        boolean expired = !observer.queue().contains(claim.lockKey());
                         boolean valid = claim.remainingValidity().compareTo(Duration.ZERO) > 0;
                         return new boolean[] {expired, expired && valid};
                     },
@@ -168,7 +168,7 @@ final class RestartLockIT {
         CompletableFuture<Boolean> acquired = acquireAsync(waiter, handler);
         Await.until("it waits", TIMEOUT, () -> !handler.predecessors.isEmpty());
         EtcdConnection connection = fixture.etcd().members().get(0);
-        connection.revokeLease(waiter.createKey().lease(), CoordinationFixture.CALL_TIMEOUT);
+        connection.revokeLease(waiter.lockKey().lease(), CoordinationFixture.CALL_TIMEOUT);
         waiter.wake();
         ExecutionException failure =
                 assertThrows(ExecutionException.class, () -> acquired.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS));

@@ -193,7 +193,7 @@ final class SharedStateIT {
         CachedDisruption stale = state.disruption();
         assertEquals(present, stale.state());
         assertTrue(stale.age().compareTo(Duration.ofMinutes(59)) > 0, stale.toString());
-        assertTrue(stale.failure().orElseThrow().contains("cannot be read"), stale.toString());
+        assertTrue(stale.failure().orElseThrow().contains("Cannot read the disruption record"), stale.toString());
     }
 
     @Test

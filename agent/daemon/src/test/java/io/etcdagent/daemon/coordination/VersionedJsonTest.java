@@ -17,7 +17,7 @@ class VersionedJsonTest {
     @Test
     void read_unknownField_isIgnoredUnlessStrict() throws CoordinationException {
         Disruption written = Samples.disruption("op-1", OperationKind.RESTART, Phase.MOVE_LEADER, "now");
-        String withExtraField = VersionedJson.write(written).replaceFirst("\\{", "{\"colour\":[\"red\",{}],");
+        String withExtraField = VersionedJson.write(written).replaceFirst("\\{", "{\"color\":[\"red\",{}],");
 
         assertEquals(written, VersionedJson.read(withExtraField, Disruption.class, "/x"));
         assertEquals(written, VersionedJson.readStrict(VersionedJson.write(written), Disruption.class, "/x"));
@@ -31,8 +31,8 @@ class VersionedJsonTest {
     void read_otherVersion_throwsWithRemedy(int version) {
         String message = readError("{\"version\":" + version + ",\"phase\":{\"new\":true}}");
 
-        assertTrue(message.startsWith("/x has version " + version + ", "), message);
-        assertTrue(message.endsWith("upgrade the agent on this node"), message);
+        assertTrue(message.startsWith("/x has format version " + version + ", "), message);
+        assertTrue(message.endsWith("Upgrade the agent on this node"), message);
     }
 
     @ParameterizedTest
@@ -40,7 +40,7 @@ class VersionedJsonTest {
     void read_malformedValue_throws(String text) {
         String message = readError(text);
 
-        assertTrue(message.startsWith("/x does not contain what etcd-agent writes there"), message);
+        assertTrue(message.startsWith("/x is malformed"), message);
     }
 
     private String readError(String text) {

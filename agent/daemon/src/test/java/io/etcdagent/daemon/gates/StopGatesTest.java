@@ -286,7 +286,7 @@ class StopGatesTest extends AbstractGatesTest {
                 threeMembers().servedBy(id(9), OTHER_CLUSTER),
                 GateId.CLUSTER_REACHABLE,
                 "The local endpoint is served by member 8000000000000009 of cluster bad, but this agent belongs to"
-                        + " cluster " + ClusterFixture.CLUSTER_ID.hex() + ", according to /state/members.json.",
+                        + " cluster " + ClusterFixture.CLUSTER_ID.hex() + " (recorded in /state/members.json).",
                 RollbackDetector.ACCEPT_COMMAND);
         assertMessages(
                 threeMembers().configured(Optional.of(configured("m2", Optional.empty()))),

@@ -102,8 +102,10 @@ final class HostPreflightIT {
     }
 
     private static ClusterView clusterView(MemberList members, MemberId local) {
-        return new ClusterView(
-                Optional.of(members), Duration.ZERO, Optional.of(local), List.of(), List.of(), Optional.empty(), 0);
+        return ClusterView.builder()
+                .members(Optional.of(members))
+                .localId(Optional.of(local))
+                .build();
     }
 
     @AfterAll

@@ -144,7 +144,7 @@ final class RolloutStoreIT {
         String message =
                 assertThrows(CoordinationException.class, store::current).getMessage();
 
-        assertTrue(message.contains("/rollouts/r2 has version 2"), message);
+        assertTrue(message.contains("/rollouts/r2 has format version 2"), message);
         assertEquals(List.of("r1"), store.history().stream().map(Rollout::id).toList());
     }
 }

@@ -112,7 +112,7 @@ class RestartLockSimulationTest {
                     while (checksRecord && record.read().isPresent() && !newClaim.isLost()) {
                         scheduler.sleep(Duration.ofSeconds(1), "await record removal");
                     }
-                    DisruptionRecord.StoredDisruption created = record.create(newClaim.createKey(), disruption());
+                    DisruptionRecord.StoredDisruption created = record.create(newClaim.lockKey(), disruption());
                     inCriticalSection = true;
                     scheduler.sleep(
                             scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(40)), "critical section");

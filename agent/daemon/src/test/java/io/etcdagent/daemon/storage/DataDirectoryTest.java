@@ -145,7 +145,7 @@ class DataDirectoryTest {
 
         String message = planError(wal);
 
-        assertTrue(message.startsWith(wal + " is a mount point, at least for the agent. Run"), message);
+        assertTrue(message.startsWith(wal + " is a mount point on the host or in the agent's sandbox. Run"), message);
         assertEquals(before, files());
     }
 
@@ -153,7 +153,7 @@ class DataDirectoryTest {
     void plan_dataInsideWalDirectory_throws() {
         String message = planError(AtomicFile.requireParent(data));
 
-        assertTrue(message.contains("is inside that of the WAL"), message);
+        assertTrue(message.contains("is inside the WAL directory"), message);
     }
 
     @Test
@@ -203,7 +203,7 @@ class DataDirectoryTest {
         IOException e = assertThrows(
                 IOException.class, () -> directory(Optional.empty()).moveAside(plan));
 
-        assertTrue(String.valueOf(e.getMessage()).contains("somebody has started etcd since then"));
+        assertTrue(String.valueOf(e.getMessage()).contains("etcd was started after the old data was moved"));
         assertEquals(before, files());
     }
 

@@ -21,9 +21,9 @@ class ReadAccessTest {
         PosixFileAttributes attributes = Files.readAttributes(file, PosixFileAttributes.class);
 
         assertEquals(
-                "the agent's user etcd may not read it (it belongs to "
+                "permission denied for user etcd (owner "
                         + attributes.owner().getName() + ":"
-                        + attributes.group().getName() + ", mode rw-------); grant it with: chgrp etcd " + file
+                        + attributes.group().getName() + ", mode rw-------). To grant access, run: chgrp etcd " + file
                         + " && chmod g+r " + file + ", or: setfacl -m u:etcd:r " + file,
                 ReadAccess.describeDenial(file, "etcd"));
     }

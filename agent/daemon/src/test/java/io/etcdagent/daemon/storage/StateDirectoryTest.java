@@ -67,7 +67,7 @@ class StateDirectoryTest {
         IOException e = assertThrows(IOException.class, () -> StateDirectory.lock(file.resolve("state")));
 
         assertTrue(
-                String.valueOf(e.getMessage()).startsWith("cannot make the state directory " + file), e.getMessage());
+                String.valueOf(e.getMessage()).startsWith("cannot create the state directory " + file), e.getMessage());
     }
 
     private String name() {

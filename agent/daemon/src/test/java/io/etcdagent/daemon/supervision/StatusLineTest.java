@@ -31,9 +31,9 @@ class StatusLineTest {
                 "UNAVAILABLE: No leader.; etcd.service active",
                 line(report(Verdict.UNAVAILABLE, "active", "running", "No leader.")));
         assertEquals(
-                "degraded: Member node3 does not answer.; etcd.service activating (auto-restart)",
+                "degraded: node3 is unreachable.; etcd.service activating (auto-restart)",
                 line(report(
-                        Verdict.DEGRADED, "activating", "auto-restart", "Member node3 does not answer.", "And more.")));
+                        Verdict.DEGRADED, "activating", "auto-restart", "node3 is unreachable.", "Another reason.")));
     }
 
     @Test
@@ -52,14 +52,14 @@ class StatusLineTest {
 
         assertEquals(
                 "restart of etcd-1 7c37f7dc10558fae: verify: waiting for settled",
-                StatusLine.of(healthy, Optional.of(operation), "older words"));
+                StatusLine.of(healthy, Optional.of(operation), "pending cleanup"));
     }
 
     @Test
     void of_pendingWork_comesFirstOnOneLine() {
         assertEquals(
-                "node1 is kept down READY=1; healthy; etcd.service active",
-                StatusLine.of(healthy, Optional.empty(), "node1 is kept down\nREADY=1"));
+                "node1 is stopped READY=1; healthy; etcd.service active",
+                StatusLine.of(healthy, Optional.empty(), "node1 is stopped\nREADY=1"));
     }
 
     @Test
@@ -82,7 +82,7 @@ class StatusLineTest {
         NodeHealth stale = node(healthy.node().unit(), Duration.ofMinutes(7));
 
         assertEquals(
-                "the last check is 7 min old; etcd.service active",
+                "health is stale (last check 7 min ago); etcd.service active",
                 line(new HealthReport(healthy.cluster(), List.of(), stale, null, null)));
     }
 

@@ -305,7 +305,7 @@ public final class ClusterFixture {
     }
 
     public ClusterFixture alarmsUnavailable() {
-        alarmsFailure = Optional.of("no healthy member could be asked");
+        alarmsFailure = Optional.of("no healthy member is available");
         return this;
     }
 
@@ -391,18 +391,19 @@ public final class ClusterFixture {
 
     public ClusterView cluster() {
         List<Member> list = members.values().stream().map(state -> state.member).toList();
-        return new ClusterView(
-                Optional.of(new MemberList(CLUSTER_ID, list)).filter(ignored -> hasMemberList),
-                listAge,
-                local,
-                members.values().stream()
+        return ClusterView.builder()
+                .members(Optional.of(new MemberList(CLUSTER_ID, list)).filter(ignored -> hasMemberList))
+                .listAge(listAge)
+                .localId(local)
+                .observations(members.values().stream()
                         .filter(state -> hasMemberList && state.probed)
                         .map(MemberState::toObservation)
-                        .toList(),
-                alarms,
-                alarmsFailure,
-                observedAt,
-                clusterMismatch,
-                new DataLoss(rolledBack, lostWrites));
+                        .toList())
+                .alarms(alarms)
+                .alarmsFailure(alarmsFailure)
+                .observedAtNanos(observedAt)
+                .clusterMismatch(clusterMismatch)
+                .dataLoss(new DataLoss(rolledBack, lostWrites))
+                .build();
     }
 }

@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import java.net.URI;
-import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 
@@ -51,17 +50,14 @@ public final class Observations {
 
     /** Combines observations into the cluster view of the agent of member {@code local}. */
     public static ClusterView clusterView(int local, MemberObservation... observations) {
-        return new ClusterView(
-                Optional.of(new MemberList(
+        return ClusterView.builder()
+                .members(Optional.of(new MemberList(
                         ClusterFixture.CLUSTER_ID,
                         List.of(observations).stream()
                                 .map(MemberObservation::member)
-                                .toList())),
-                Duration.ZERO,
-                Optional.of(id(local)),
-                List.of(observations),
-                List.of(),
-                Optional.empty(),
-                0);
+                                .toList())))
+                .localId(Optional.of(id(local)))
+                .observations(List.of(observations))
+                .build();
     }
 }

@@ -82,10 +82,11 @@ class MemberDataTest {
                 TIME);
 
         DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, nested.check(DEAD_ID, 0));
-        assertTrue(immovable.reason().contains("is inside that of the WAL"), immovable.reason());
+        assertTrue(immovable.reason().contains("is inside the WAL directory"), immovable.reason());
         assertTrue(immovable.remedy().contains("etcd-agentctl recover --dry-run"), immovable.remedy());
         IOException exception = assertThrows(IOException.class, () -> nested.moveAside(DEAD_ID, TIMESTAMP));
-        assertTrue(String.valueOf(exception.getMessage()).contains("is inside that of the WAL"), exception.toString());
+        assertTrue(
+                String.valueOf(exception.getMessage()).contains("is inside the WAL directory"), exception.toString());
     }
 
     @Test
