@@ -3,10 +3,10 @@ package io.etcdagent.datadir;
 import io.avaje.jsonb.Json;
 
 /**
- * A place where a file is damaged: it differs from what etcd writes, or the file ends too early.
+ * A location where a file is malformed or truncated.
  *
- * @param offset the byte at which the damage is, from 0
- * @param problem what is wrong there, for an operator who must decide what to do with the file
+ * @param offset the zero-based byte offset
+ * @param problem a description for operators
  */
 @Json
 public record Corruption(String file, long offset, String problem) {

@@ -4,10 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
 
-/**
- * Counts the places where a file is damaged, and keeps the first of them. If half a file is missing, there are too many
- * to list.
- */
+/** Counts corruptions and retains the first few. A badly truncated file has too many to list. */
 public final class CorruptionCollector implements Consumer<Corruption> {
 
     private static final int MAX_RETAINED = 20;
@@ -17,7 +14,7 @@ public final class CorruptionCollector implements Consumer<Corruption> {
 
     @Override
     public void accept(Corruption corruption) {
-        // The same damaged page may be read for several buckets.
+        // The same corrupt page may be read for several buckets.
         if (!retained.contains(corruption)) {
             count++;
             if (retained.size() < MAX_RETAINED) {

@@ -1,5 +1,6 @@
 package io.etcdagent.datadir;
 
+/** Thrown when a file cannot be parsed because it is corrupt. */
 public final class CorruptionException extends Exception {
 
     private static final long serialVersionUID = 1;
@@ -7,7 +8,7 @@ public final class CorruptionException extends Exception {
     private final Corruption corruption;
 
     public CorruptionException(Corruption corruption) {
-        // Without a stack trace: a damaged file causes thousands of these, and only the place in the file matters.
+        // No stack trace: a corrupt file causes thousands of these, and only the file offset matters.
         super(corruption.toString(), null, false, false);
         this.corruption = corruption;
     }

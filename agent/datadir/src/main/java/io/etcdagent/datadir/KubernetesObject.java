@@ -5,20 +5,20 @@ import java.io.IOException;
 import java.util.Optional;
 
 /**
- * The Kubernetes object in a value. The API server writes most objects as {@code k8s\0}, followed by a
- * {@code runtime.Unknown} that contains the object. We read only its type and the names in its metadata. Custom
- * resources, which are JSON, and encrypted objects are not recognised.
+ * The type and name of a Kubernetes object stored in etcd. The API server encodes most objects as {@code k8s\0}
+ * followed by a protobuf {@code runtime.Unknown}. Custom resources, which are JSON, and encrypted objects are not
+ * recognized.
  *
- * @param apiVersion such as {@code apps/v1}
- * @param kind such as {@code Deployment}
- * @param namespace empty for a cluster-scoped object
- * @param name empty, as the namespace is, if the metadata cannot be read
+ * @param apiVersion for example {@code apps/v1}
+ * @param kind for example {@code Deployment}
+ * @param namespace empty for a cluster-scoped object, or if the metadata is unreadable
+ * @param name empty if the metadata is unreadable
  */
 public record KubernetesObject(String apiVersion, String kind, String namespace, String name) {
 
     private static final ByteString MAGIC = ByteString.copyFromUtf8("k8s\0");
 
-    /** Returns the object in a value; empty if there is none, or if it is incomplete. */
+    /** Decodes an etcd value. Returns empty if it is not a complete Kubernetes object. */
     public static Optional<KubernetesObject> of(byte[] value) {
         ByteString bytes = ByteString.copyFrom(value);
         if (!bytes.startsWith(MAGIC)) {
@@ -40,7 +40,7 @@ public record KubernetesObject(String apiVersion, String kind, String namespace,
             ProtoMessage metadata = new ProtoMessage(object).message(1);
             return new KubernetesObject(apiVersion, kind, metadata.text(3), metadata.text(1));
         } catch (IOException e) {
-            // The type of the object is known all the same.
+            // The type alone is still useful.
             return this;
         }
     }

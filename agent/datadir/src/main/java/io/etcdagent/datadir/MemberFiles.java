@@ -14,10 +14,10 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * The directories in which a member keeps its files (etcd, server/storage/datadir).
+ * The directories of a member's files (etcd, server/storage/datadir).
  *
- * @param wal the directory with the segments of the write-ahead log
- * @param snap the directory with the backend file and the snapshots; it may not exist
+ * @param wal the directory of the WAL segments
+ * @param snap the directory of the database file and the snapshots; may not exist
  */
 public record MemberFiles(Path wal, Path snap) {
 
@@ -25,11 +25,11 @@ public record MemberFiles(Path wal, Path snap) {
     private static final Pattern SEGMENT_NAME = Pattern.compile("[0-9a-f]{16}-[0-9a-f]{16}\\.wal");
 
     /**
-     * Finds both directories.
+     * Locates both directories.
      *
-     * @param directory etcd's data directory, the directory {@code member} in it, or the one with the segments
-     * @param walDirectory the value of etcd's {@code --wal-dir}; empty if that is not set
-     * @throws NoSuchFileException if there is no log; the message is for operators
+     * @param directory etcd's data directory, its {@code member} subdirectory, or the WAL directory
+     * @param walDirectory the value of etcd's {@code --wal-dir}, if set
+     * @throws NoSuchFileException if no WAL is found
      */
     public static MemberFiles of(Path directory, Optional<Path> walDirectory) throws IOException {
         Path member = Files.isDirectory(directory.resolve("member")) ? directory.resolve("member") : directory;
@@ -44,8 +44,7 @@ public record MemberFiles(Path wal, Path snap) {
             throw new NoSuchFileException(
                     directory.toString(),
                     null,
-                    "there is no write-ahead log in it (member/wal or *.wal); if etcd uses --wal-dir, add that"
-                            + " option");
+                    "no WAL found (member/wal or *.wal); if etcd uses --wal-dir, pass the same option");
         }
         return new MemberFiles(directory, directory.toAbsolutePath().normalize().resolveSibling("snap"));
     }
@@ -53,18 +52,16 @@ public record MemberFiles(Path wal, Path snap) {
     private static Path requireDirectory(Path directory) throws IOException {
         if (!Files.isDirectory(directory)) {
             throw new NoSuchFileException(
-                    directory.toString(),
-                    null,
-                    Files.exists(directory) ? "it is not a directory" : "it does not exist");
+                    directory.toString(), null, Files.exists(directory) ? "not a directory" : "no such directory");
         }
         return directory;
     }
 
     /**
-     * Opens a regular file for reading. It refuses a directory, which could be opened too, and a pipe, on which the
-     * call would wait for a writer.
+     * Opens a regular file for reading. Rejects other file types, because opening a directory would succeed and opening
+     * a FIFO would block.
      *
-     * @throws IOException if the file does not exist, is not a regular file, or may not be read
+     * @throws IOException if the file is missing, unreadable or not a regular file
      */
     public static FileChannel open(Path file) throws IOException {
         if (!Files.readAttributes(file, BasicFileAttributes.class).isRegularFile()) {
@@ -73,12 +70,12 @@ public record MemberFiles(Path wal, Path snap) {
         return FileChannel.open(file, StandardOpenOption.READ);
     }
 
-    /** The names of a log's segments, in the order in which etcd reads them. */
+    /** Returns the names of the WAL segments in replay order. */
     public static List<String> segments(Path directory) throws IOException {
         return listNames(directory, SEGMENT_NAME);
     }
 
-    /** The file names in a directory that match the whole pattern, sorted. */
+    /** Returns the sorted names of the files that fully match the pattern. */
     public static List<String> listNames(Path directory, Pattern pattern) throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             return files.map(file -> String.valueOf(file.getFileName()))

@@ -9,49 +9,47 @@ import java.util.Iterator;
 import java.util.List;
 
 /**
- * Counts keys and bytes by prefix, as du(1) does by directory. The keys must come in order. A prefix is then complete
- * as soon as the first key after it comes, and no keys have to be kept.
+ * Aggregates key counts and sizes by prefix, like du(1). Keys must be added in sorted order, so a prefix is complete as
+ * soon as a key outside it arrives, and no keys need to be retained.
  *
- * <p>A prefix ends with a {@code /}, but one at the very beginning of a key does not count. The prefixes of
- * {@code /registry/pods/a/b} are {@code /registry/}, {@code /registry/pods/} and {@code /registry/pods/a/}.
+ * <p>Prefixes end with a {@code /}, ignoring a leading one. The prefixes of {@code /registry/pods/a/b} are {@code
+ * /registry/}, {@code /registry/pods/} and {@code /registry/pods/a/}.
  *
- * <p>Memory is limited. If there are too many prefixes, the smallest complete ones are folded: each prefix has one
- * entry for all small ones directly in it. The numbers of the others stay exact.
+ * <p>To bound memory use, the smallest completed prefixes are folded into one summary entry per parent. The totals of
+ * the remaining prefixes stay exact.
  */
 public final class PrefixSizes {
 
     /**
-     * The size of a prefix, or of several small ones that were folded into one entry.
+     * The totals of one prefix, or of several folded prefixes.
      *
-     * @param prefix with which these keys begin; for folded prefixes, the one that contains them
-     * @param depth how many levels it is below the root
-     * @param bytes the size of keys and values, without the overhead of etcd and its file
-     * @param latestRevision the newest revision that changed one of these keys; 0 if there are none, or for folded
-     *     prefixes
-     * @param folded how many prefixes were folded into this entry; 0 for a single prefix
+     * @param prefix the prefix, or the parent of the folded prefixes
+     * @param depth the number of levels below the root
+     * @param bytes the size of keys and values, excluding storage overhead
+     * @param latestRevision the highest mod revision of the keys; 0 if there are none or the entry is folded
+     * @param folded the number of prefixes in a folded entry, otherwise 0
      */
-    @SuppressWarnings("ArrayRecordComponent") // never compared, and nobody writes to it
+    @SuppressWarnings("ArrayRecordComponent") // never compared or modified
     public record Size(byte[] prefix, int depth, long keys, long bytes, long latestRevision, long folded) {}
 
-    /** Approximately how many bytes a prefix takes in memory, in addition to its name. */
+    /** The approximate heap size of a node, excluding its prefix. */
     private static final long NODE_OVERHEAD_BYTES = 150;
 
     private final int depth;
     private final long maxMemoryBytes;
     private final Node root;
 
-    /**
-     * The prefixes of the last key, the longest first. Complete prefixes are among the children of the one that
-     * contains them.
-     */
+    /** The prefixes of the last key, longest first. Completed prefixes become children of their parent. */
     private final Deque<Node> openNodes = new ArrayDeque<>();
 
     private long memoryBytes;
 
     /**
-     * @param prefix with which every key begins; it is the root
-     * @param depth how many levels to count below the root; 0 for the root alone
-     * @param maxMemoryBytes approximately how many bytes the prefixes may take in memory, such as {@code 4 << 20}
+     * Creates an empty aggregation.
+     *
+     * @param prefix the root prefix, which all keys share
+     * @param depth the number of levels to aggregate below the root
+     * @param maxMemoryBytes the approximate memory budget
      */
     public PrefixSizes(byte[] prefix, int depth, long maxMemoryBytes) {
         this.depth = depth;
@@ -61,9 +59,9 @@ public final class PrefixSizes {
     }
 
     /**
-     * Counts a key, which must come after the previous one.
+     * Adds a key, which must sort after the previous one.
      *
-     * @param bytes the size of key and value together
+     * @param bytes the combined size of the key and its value
      */
     public void add(byte[] key, long bytes, long revision) {
         while (openNodes.size() > 1 && !openNodes.element().isPrefixOf(key)) {
@@ -81,7 +79,7 @@ public final class PrefixSizes {
         }
     }
 
-    /** Returns the root, and then the prefixes in it, the largest first. Each is followed by those in it. */
+    /** Returns all prefixes in depth-first order, starting with the root. Siblings are sorted by descending size. */
     public List<Size> finish() {
         while (openNodes.size() > 1) {
             closeNode();
@@ -91,7 +89,7 @@ public final class PrefixSizes {
         return sizes;
     }
 
-    /** The length of the prefix that ends with the next separator; 0 if there is none. */
+    /** Returns the length of the prefix up to and including the next separator, or 0 if there is none. */
     private static int nextPrefixLength(byte[] key, int from) {
         for (int i = Math.max(1, from); i < key.length; i++) {
             if (key[i] == '/') {
@@ -111,8 +109,8 @@ public final class PrefixSizes {
     }
 
     /**
-     * Folds the smaller half of the complete prefixes. No prefix is larger than the one that contains it, so all
-     * prefixes within a folded one belong to the smaller half too.
+     * Folds the smaller half of the completed prefixes. A child is never larger than its parent, so the descendants of
+     * a folded prefix are also in the smaller half.
      */
     private void foldSmallerHalf() {
         List<Node> completed = new ArrayList<>();

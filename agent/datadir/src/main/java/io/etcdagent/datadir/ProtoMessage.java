@@ -8,18 +8,17 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * A protobuf message, read by field number. We need so few fields of each message that generated classes are not worth
- * it. A field that is missing, or has another type, is 0 or empty. For messages that occur by the million, use
- * {@link CodedInputStream} instead.
+ * A schemaless view of a protobuf message, which avoids generated classes for the few fields needed. A missing or
+ * mistyped field reads as 0 or empty. On hot paths, use {@link CodedInputStream} instead.
  */
 public final class ProtoMessage {
 
     private final UnknownFieldSet fields;
 
     /**
-     * Parses a message. The byte strings in it share the memory of the given ones.
+     * Parses a message without copying its byte strings.
      *
-     * @throws IOException if the bytes are not a message
+     * @throws IOException if the message is malformed
      */
     public ProtoMessage(ByteString bytes) throws IOException {
         CodedInputStream input = bytes.newCodedInput();
@@ -27,25 +26,21 @@ public final class ProtoMessage {
         this.fields = UnknownFieldSet.parseFrom(input);
     }
 
-    /** The numbers of the fields that are there, in ascending order. */
+    /** Returns the numbers of the fields that are present, in ascending order. */
     public Set<Integer> fields() {
         return fields.asMap().keySet();
     }
 
-    /** The number in a field, the last if there are several. */
+    /** Returns the last value of a varint field. */
     public long number(int field) {
         List<Long> values = fields.getField(field).getVarintList();
         return values.isEmpty() ? 0 : values.get(values.size() - 1);
     }
 
-    /** The bytes in a field, the last if there are several. */
+    /** Returns the last value of a length-delimited field. */
     public ByteString bytes(int field) {
-        List<ByteString> values = allBytes(field);
+        List<ByteString> values = fields.getField(field).getLengthDelimitedList();
         return values.isEmpty() ? ByteString.EMPTY : values.get(values.size() - 1);
-    }
-
-    private List<ByteString> allBytes(int field) {
-        return fields.getField(field).getLengthDelimitedList();
     }
 
     public String text(int field) {

@@ -10,12 +10,11 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * A member of the cluster, as etcd's files describe it.
+ * A cluster member as recorded in the database file.
  *
- * @param id as etcd prints it, in hexadecimal digits
- * @param name empty if the member has not started yet, or the file does not contain it
- * @param peerUrls empty if the file does not contain them
- * @param learner whether it is a learner, which has no vote
+ * @param id the member ID in hexadecimal
+ * @param name empty if the member has not started or the name is not recorded
+ * @param learner whether the member is non-voting
  */
 @Json
 public record StoredMember(String id, String name, List<String> peerUrls, List<String> clientUrls, boolean learner) {
@@ -23,9 +22,10 @@ public record StoredMember(String id, String name, List<String> peerUrls, List<S
     private static final JsonStream JSON = JsonStream.builder().build();
 
     /**
-     * Reads the JSON that etcd writes about a member (server/etcdserver/api/membership/member.go).  The id in it is ignored, because callers know the id already.
+     * Parses etcd's JSON representation of a member (server/etcdserver/api/membership/member.go). The ID in the JSON is
+     * ignored in favor of {@code id}.
      *
-     * @throws IOException if that is not JSON as etcd writes it
+     * @throws IOException if the JSON is malformed
      */
     public static StoredMember read(String id, ByteString json) throws IOException {
         String name = "";
@@ -45,13 +45,13 @@ public record StoredMember(String id, String name, List<String> peerUrls, List<S
             }
             reader.endObject();
         } catch (JsonException | IndexOutOfBoundsException | IllegalArgumentException | ArithmeticException e) {
-            // The parser throws its own exception for most mistakes, and the others for a few.
-            throw new IOException("what is written about member " + id + " is not JSON as etcd writes it", e);
+            // The parser throws general runtime exceptions for some malformed input.
+            throw new IOException("invalid JSON for member " + id, e);
         }
         return new StoredMember(id, name, peerUrls, clientUrls, learner);
     }
 
-    /** Reads a list. Go writes a list that was never created as null. */
+    /** Reads a string array. Go serializes a nil slice as null. */
     private static List<String> readStrings(JsonReader reader) {
         List<String> strings = new ArrayList<>();
         if (!reader.isNullValue()) {

@@ -1,4 +1,4 @@
-/** Reads the files in etcd's data directory without etcd, and never writes to them. */
+/** Read-only, offline access to the files in etcd's data directory. */
 @NullMarked
 package io.etcdagent.datadir;
 

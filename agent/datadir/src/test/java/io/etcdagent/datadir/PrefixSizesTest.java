@@ -16,10 +16,10 @@ class PrefixSizesTest {
     void finish_aggregatesKeysByPrefix() {
         assertEquals(
                 List.of(
-                        "0 '' 5 keys, newest 5",
-                        "1 '/registry/' 3 keys, newest 4",
-                        "2 '/registry/pods/' 2 keys, newest 4",
-                        "2 '/registry/nodes/' 1 keys, newest 2"),
+                        "0 '' 5 keys, latest 5",
+                        "1 '/registry/' 3 keys, latest 4",
+                        "2 '/registry/pods/' 2 keys, latest 4",
+                        "2 '/registry/nodes/' 1 keys, latest 2"),
                 sizes("", 2, "/a", "/registry/nodes/x", "/registry/pods/a/1", "/registry/pods/a/2", "settings"));
     }
 
@@ -38,25 +38,25 @@ class PrefixSizesTest {
     void finish_countsDepthFromRootPrefix() {
         assertEquals(
                 List.of(
-                        "0 '/registry/pods/' 3 keys, newest 3",
-                        "1 '/registry/pods/a/' 2 keys, newest 2",
-                        "1 '/registry/pods/b/' 1 keys, newest 3"),
+                        "0 '/registry/pods/' 3 keys, latest 3",
+                        "1 '/registry/pods/a/' 2 keys, latest 2",
+                        "1 '/registry/pods/b/' 1 keys, latest 3"),
                 sizes("/registry/pods/", 1, "/registry/pods/a/1", "/registry/pods/a/2", "/registry/pods/b/1"));
         assertEquals(
-                List.of("0 '/reg' 1 keys, newest 1", "1 '/registry/' 1 keys, newest 1"),
+                List.of("0 '/reg' 1 keys, latest 1", "1 '/registry/' 1 keys, latest 1"),
                 sizes("/reg", 1, "/registry/pods/a/1"));
     }
 
     @Test
     void finish_keyWithoutSeparator_isNotInPrefix() {
         assertEquals(
-                List.of("0 '' 4 keys, newest 4", "1 'a/' 3 keys, newest 4", "2 'a/b/' 1 keys, newest 4"),
+                List.of("0 '' 4 keys, latest 4", "1 'a/' 3 keys, latest 4", "2 'a/b/' 1 keys, latest 4"),
                 sizes("", 3, "a", "a/", "a/b", "a/b/c"));
     }
 
     @Test
     void finish_noKeys_returnsOnlyRoot() {
-        assertEquals(List.of("0 '' 0 keys, newest 0"), sizes("", 2));
+        assertEquals(List.of("0 '' 0 keys, latest 0"), sizes("", 2));
     }
 
     @Test
@@ -87,7 +87,7 @@ class PrefixSizesTest {
             add(sizes, key, 10, revision++);
         }
         return sizes.finish().stream()
-                .map(size -> size.depth() + " '" + prefix(size) + "' " + size.keys() + " keys, newest "
+                .map(size -> size.depth() + " '" + prefix(size) + "' " + size.keys() + " keys, latest "
                         + size.latestRevision())
                 .toList();
     }

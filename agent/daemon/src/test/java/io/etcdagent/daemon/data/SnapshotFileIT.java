@@ -164,14 +164,14 @@ class SnapshotFileIT {
     @Test
     void take_flippedBit_isRejected() throws IOException {
         int[] chunks = {0};
-        assertRejected("its SHA-256 is ", receiver -> (bytes, remaining) -> {
+        assertRejected("computed SHA-256 ", receiver -> (bytes, remaining) -> {
             ByteBuffer copy = ByteBuffer.allocate(bytes.remaining()).put(bytes).flip();
             if (++chunks[0] == 5) {
                 copy.put(100, (byte) (copy.get(100) ^ 4));
             }
             receiver.accept(copy, remaining);
         });
-        assertRejected("its SHA-256 is ", receiver -> (bytes, remaining) -> {
+        assertRejected("computed SHA-256 ", receiver -> (bytes, remaining) -> {
             ByteBuffer copy = ByteBuffer.allocate(bytes.remaining()).put(bytes).flip();
             if (copy.remaining() == 32) {
                 copy.put(31, (byte) (copy.get(31) ^ 4));
@@ -183,7 +183,7 @@ class SnapshotFileIT {
     /** The second case simulates a database file that was truncated before etcd read it. */
     @Test
     void take_invalidDatabaseWithValidDigest_isRejected() throws Exception {
-        assertRejected("no meta page is valid", withValidDigest(Optional.of(new byte[8192])));
+        assertRejected("no valid meta page", withValidDigest(Optional.of(new byte[8192])));
         assertRejected("the meta page lists ", withValidDigest(Optional.empty()));
     }
 

@@ -212,9 +212,7 @@ final class DiskReaderTest {
         writeWal();
         Files.move(segment, segment.resolveSibling("0000000000000001-00000000000fffff.wal"));
         assertFindings(
-                "wal-missing",
-                "Its log on the disk is incomplete: .*the log begins with entry ",
-                diagnosis(LAST_INDEX));
+                "wal-missing", "Its log on the disk is incomplete: .*the WAL starts at index ", diagnosis(LAST_INDEX));
     }
 
     @Test

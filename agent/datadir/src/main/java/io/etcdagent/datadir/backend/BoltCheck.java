@@ -12,21 +12,26 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * Checks a whole backend file for damage. In this order: both meta pages are valid, and the file is as long as they
- * say. No page is used twice, and each has the expected type and its keys in order. Every entry has the form in which
- * etcd writes it. The buckets that etcd needs are there. A snapshot also has a checksum, which must match.
+ * Checks an entire database file for corruption. It verifies that:
  *
- * <p>The list of free pages is not checked, because etcd has not written one since 3.4.
+ * <ul>
+ *   <li>both meta pages are valid and the file is not truncated,
+ *   <li>no page is referenced twice, and each has the expected type and sorted keys,
+ *   <li>every entry is well-formed and the required buckets exist,
+ *   <li>the checksum matches, if the file is a snapshot.
+ * </ul>
+ *
+ * <p>The freelist is not checked, because etcd has not persisted it since 3.4.
  */
 public final class BoltCheck {
 
     /**
-     * The result, as {@code db check -o json} prints it.
+     * The output of {@code db check -o json}.
      *
-     * @param usedPages the pages of all trees, and the two meta pages
-     * @param checksumValid whether the checksum of a snapshot matches; empty for other files, which have none
-     * @param corruptionCount how many places are damaged
-     * @param corruptions the first of them
+     * @param usedPages the number of pages in all trees, plus the two meta pages
+     * @param checksumValid whether the snapshot checksum matches; empty if the file is not a snapshot
+     * @param corruptionCount the total number of corruptions
+     * @param corruptions the first few corruptions
      */
     @Json
     public record CheckResult(
@@ -40,10 +45,10 @@ public final class BoltCheck {
             long corruptionCount,
             List<Corruption> corruptions) {}
 
-    /** The buckets without which etcd finds no data. Every etcd since 3.0 creates them at its first start. */
+    /** The buckets that hold the data. Every etcd since 3.0 creates them on its first start. */
     private static final Set<String> REQUIRED_BUCKETS = Set.of("key", "meta");
 
-    /** A snapshot has a multiple of this length, plus the checksum. etcdutl recognises snapshots in the same way. */
+    /** A snapshot's length is a multiple of this, plus the checksum. etcdutl detects snapshots the same way. */
     private static final int SECTOR_BYTES = 512;
 
     private static final int DIGEST_CHUNK_BYTES = 1 << 20;
@@ -52,18 +57,18 @@ public final class BoltCheck {
     private final BoltFile.Meta meta;
     private final EntryCheck entryCheck;
     private final CorruptionCollector collector = new CorruptionCollector();
-    private final BoltFile.TreeWalker walk;
+    private final BoltFile.TreeWalker walker;
     private final Set<String> bucketNames = new HashSet<>();
     private long entries;
 
-    /** Checks what etcd wrote into an entry; bbolt does not care about that. */
+    /** Validates etcd's encoding of an entry, which is opaque to bbolt. */
     @FunctionalInterface
     interface EntryCheck {
 
         /**
          * Checks one entry.
          *
-         * @throws IOException if it is not as etcd writes it
+         * @throws IOException if the entry is malformed
          */
         void check(String bucket, ByteString key, ByteString value) throws IOException;
     }
@@ -72,7 +77,7 @@ public final class BoltCheck {
         this.file = file;
         this.meta = file.meta();
         this.entryCheck = entryCheck;
-        this.walk = file.new TreeWalker(collector);
+        this.walker = file.new TreeWalker(collector);
     }
 
     static CheckResult of(BoltFile file, EntryCheck entryCheck) throws IOException {
@@ -86,20 +91,18 @@ public final class BoltCheck {
         }
         long pages = file.length() / meta.pageSize();
         if (pages < meta.highWater()) {
-            report(
-                    file.length(),
-                    "the file ends here, with " + pages + " pages, and " + meta.highWater() + " were written");
+            report(file.length(), "file is truncated: expected " + meta.highWater() + " pages, found " + pages);
         }
         reportCorruption(() ->
-                walk.visitSubtree(file.page(meta.root()), "the list of buckets", 0, null, null, this::checkBucket));
+                walker.visitSubtree(file.page(meta.root()), BoltFile.ROOT_BUCKET, 0, null, null, this::checkBucket));
         if (!bucketNames.containsAll(REQUIRED_BUCKETS)) {
             report(
                     0,
-                    "etcd's buckets key and meta are not both here, so it would find no data: this is a copy of"
-                            + " a running etcd's file that is torn, or not etcd's at all");
+                    "the key or meta bucket is missing: the file is either a torn copy of a live database"
+                            + " or not an etcd database");
         }
         Optional<Boolean> checksumValid = checksumValid();
-        long usedPages = walk.visitedPages.cardinality() + 2L;
+        long usedPages = walker.visitedPages.cardinality() + 2L;
         return new CheckResult(
                 file.path().toString(),
                 collector.count() == 0,
@@ -129,16 +132,16 @@ public final class BoltCheck {
         }
     }
 
-    /** Checks a bucket with all its entries. etcd has no buckets within buckets. */
+    /** Checks a bucket and its entries. etcd does not use nested buckets. */
     private void checkBucket(Page rootPage, int bucketIndex) throws IOException, CorruptionException {
         String name = rootPage.key(bucketIndex).toStringUtf8();
         if (!rootPage.isBucket(bucketIndex)) {
-            throw rootPage.corrupt(bucketIndex, "an entry lies in the list of buckets");
+            throw rootPage.corrupt(bucketIndex, "unexpected key-value pair in the root bucket");
         }
         bucketNames.add(name);
-        walk.visitSubtree(file.root(rootPage, bucketIndex), "bucket " + name, 0, null, null, (page, index) -> {
+        walker.visitSubtree(file.root(rootPage, bucketIndex), "bucket " + name, 0, null, null, (page, index) -> {
             if (page.isBucket(index)) {
-                throw page.corrupt(index, "a bucket lies in bucket " + name + ", where etcd has none");
+                throw page.corrupt(index, "unexpected nested bucket in bucket " + name);
             }
             entries++;
             page.visit(index, (key, value) -> entryCheck.check(name, key, value));
@@ -159,7 +162,7 @@ public final class BoltCheck {
         });
         boolean matches = checksum.mismatch().isEmpty();
         if (!matches) {
-            report(end - 1, "the checksum does not match: the snapshot was changed after it was taken");
+            report(end - 1, "checksum mismatch: the snapshot was modified after it was taken");
         }
         return Optional.of(matches);
     }

@@ -22,35 +22,35 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A bbolt file, open for reading. It consists of pages: each bucket is a B+ tree, and the newer valid one of two meta
- * pages leads to the list of buckets (bbolt, internal/common/page.go and meta.go). We take no lock, so etcd may have
- * the file open. Not thread-safe.
+ * A read-only view of a bbolt file. Each bucket is a B+ tree, and the newer valid of the two meta pages points to the
+ * root bucket (bbolt, internal/common/page.go and meta.go). The file is not locked, so etcd may have it open. Not
+ * thread-safe.
  *
- * <p>bbolt never writes to a page that can be reached from the newest meta page. It writes new pages, and then the
- * older meta page; only the next transaction reuses pages. So if both meta pages are still the same after reading,
- * everything that was read belongs to one commit, and all damage that was found is real: see {@link #isUnchanged}.
+ * <p>bbolt is copy-on-write: a commit writes new pages and then the older meta page, and freed pages are reused only by
+ * a later transaction. If both meta pages are unchanged after reading, everything read therefore belongs to one commit,
+ * and any corruption found is real. See {@link #isUnchanged}.
  */
 public final class BoltFile implements Closeable {
+
+    /** The name of the root bucket in messages. */
+    static final String ROOT_BUCKET = "the root bucket";
 
     private static final int META_BYTES = 64;
     private static final int META_CHECKSUM_OFFSET = 56;
     private static final long META_MAGIC = 0xED0CDAEDL;
 
-    /** Trees in etcd are three to five pages deep. */
+    /** etcd's trees are typically three to five levels deep. */
     private static final int MAX_DEPTH = 16;
 
-    /** If the first meta page is not valid, bbolt looks for the second behind a page of one of these sizes. */
+    /** If the first meta page is invalid, bbolt probes for the second one at page sizes in this range. */
     private static final int MIN_PROBED_PAGE_SIZE = 1 << 10;
 
     private static final int MAX_PROBED_PAGE_SIZE = 1 << 25;
 
-    /**
-     * A leaf has up to four large values. A value has up to 1.5 MiB, or up to 10 MB if etcd is configured to accept
-     * more.
-     */
+    /** A leaf holds up to four large values of 1.5 MiB each, or 10 MB if etcd's request limit is raised. */
     private static final int MAX_PAGE_BYTES = 1 << 28;
 
-    /** The program that unpacks a file, by its first bytes in hexadecimal. */
+    /** Maps the hexadecimal magic number of a compression format to its decompression command. */
     private static final Map<String, String> DECOMPRESSORS = Map.of(
             "1f8b", "gunzip",
             "504b0304", "unzip",
@@ -62,10 +62,10 @@ public final class BoltFile implements Closeable {
     private static final Comparator<ByteString> KEY_ORDER = ByteString.unsignedLexicographicalComparator();
 
     /**
-     * The content of a meta page.
+     * The contents of a meta page.
      *
-     * @param root the page at which the list of buckets begins
-     * @param highWater the first page number that was never used
+     * @param root the root page of the root bucket
+     * @param highWater the first page ID that has never been allocated
      */
     public record Meta(int pageSize, long root, long highWater, long transaction) {}
 
@@ -73,10 +73,9 @@ public final class BoltFile implements Closeable {
     public interface EntryVisitor {
 
         /**
-         * Takes an entry. Key and value share the memory of their page, so keeping one of them keeps the whole page in
-         * memory.
+         * Visits an entry. The key and value alias their page, so retaining either retains the entire page.
          *
-         * @throws IOException if the entry is not as etcd writes it, and for no other reason
+         * @throws IOException only if the entry is malformed
          */
         void visit(ByteString key, ByteString value) throws IOException;
     }
@@ -98,14 +97,14 @@ public final class BoltFile implements Closeable {
         this.metaPages = metaPages();
         this.meta = validMetas().stream()
                 .max((a, b) -> Long.compareUnsigned(a.transaction(), b.transaction()))
-                .orElseThrow(() -> corrupt(0, "neither meta page is valid any more: the file was changed just now"));
+                .orElseThrow(() -> corrupt(0, "no valid meta page: the file changed while it was being opened"));
     }
 
     /**
      * Opens a file.
      *
-     * @throws IOException if the file does not exist or may not be read
-     * @throws CorruptionException if neither meta page is valid; bbolt would not open the file either
+     * @throws IOException if the file is missing or unreadable
+     * @throws CorruptionException if neither meta page is valid, in which case bbolt cannot open it either
      */
     public static BoltFile open(Path path) throws IOException, CorruptionException {
         FileChannel channel = MemberFiles.open(path);
@@ -130,24 +129,24 @@ public final class BoltFile implements Closeable {
         return channel.size();
     }
 
-    /** The meta page of the newest commit when the file was opened. */
+    /** Returns the meta page of the latest commit at the time the file was opened. */
     public Meta meta() {
         return meta;
     }
 
-    /** Whether there was no commit since the file was opened. Then everything that was read belongs to one commit. */
+    /** Returns whether there has been no commit since the file was opened, so that all reads were consistent. */
     public boolean isUnchanged() throws IOException, CorruptionException {
         return metaPages().equals(metaPages);
     }
 
-    /** The valid meta pages, in the order of their numbers. */
+    /** Returns the valid meta pages in page order. */
     public List<Meta> validMetas() {
         List<Meta> valid = new ArrayList<>();
         for (int page = 0; page < 2; page++) {
             try {
                 valid.add(meta(page));
-            } catch (CorruptionException e) {
-                // BoltCheck reports what is wrong with it.
+            } catch (CorruptionException ignored) {
+                // BoltCheck reports invalid meta pages.
             }
         }
         return valid;
@@ -165,11 +164,11 @@ public final class BoltFile implements Closeable {
     }
 
     /**
-     * Visits the entries of a bucket in the order of their keys. Damaged parts are reported and skipped. A missing
-     * bucket counts as empty, because each version of etcd has other buckets.
+     * Visits the entries of a bucket in key order, reporting and skipping corrupt parts. A missing bucket is treated as
+     * empty, because the set of buckets varies between etcd versions.
      *
-     * @return the size of the bucket's pages in bytes; 0 for a bucket so small that it has none of its own
-     * @throws CorruptionException if the damage makes the bucket unreachable
+     * @return the size of the bucket's pages in bytes, or 0 for an inline bucket
+     * @throws CorruptionException if corruption makes the bucket unreachable
      */
     public long walk(String bucket, EntryVisitor visitor, Consumer<Corruption> corruptions)
             throws IOException, CorruptionException {
@@ -185,7 +184,7 @@ public final class BoltFile implements Closeable {
         return (long) walker.visitedPages.cardinality() * pageSize;
     }
 
-    /** The last key of a bucket; empty if there is none, or no such bucket. */
+    /** Returns the last key of a bucket, or empty if the bucket is empty or missing. */
     public Optional<ByteString> lastKey(String bucket) throws IOException, CorruptionException {
         Optional<Page> root = bucket(bucket, corruption -> {});
         if (root.isEmpty()) {
@@ -194,40 +193,34 @@ public final class BoltFile implements Closeable {
         Page page = root.get();
         for (int depth = 0; !page.leaf; depth++) {
             if (depth == MAX_DEPTH) {
-                throw page.corrupt(0, "the tree of bucket " + bucket + " is more than " + MAX_DEPTH + " pages deep");
+                throw page.corrupt(0, "bucket " + bucket + " exceeds the maximum depth of " + MAX_DEPTH);
             }
             page = page(page.child(page.count - 1));
         }
         return page.count == 0 ? Optional.empty() : Optional.of(page.key(page.count - 1));
     }
 
-    /**
-     * The root page of a bucket; empty if there is no such bucket. The whole list is read, which has only a dozen
-     * buckets.
-     */
+    /** Returns the root page of a bucket, if it exists. A linear scan suffices for etcd's dozen buckets. */
     private Optional<Page> bucket(String name, Consumer<Corruption> corruptions)
             throws IOException, CorruptionException {
         ByteString bucketName = ByteString.copyFromUtf8(name);
         record Element(Page page, int index) {}
         List<Element> matches = new ArrayList<>();
-        new TreeWalker(corruptions)
-                .visitSubtree(page(meta.root()), "the list of buckets", 0, null, null, (page, index) -> {
-                    if (page.key(index).equals(bucketName) && page.isBucket(index)) {
-                        matches.add(new Element(page, index));
-                    }
-                });
+        new TreeWalker(corruptions).visitSubtree(page(meta.root()), ROOT_BUCKET, 0, null, null, (page, index) -> {
+            if (page.key(index).equals(bucketName) && page.isBucket(index)) {
+                matches.add(new Element(page, index));
+            }
+        });
         return matches.isEmpty()
                 ? Optional.empty()
                 : Optional.of(root(matches.get(0).page(), matches.get(0).index()));
     }
 
-    /**
-     * The root page of the bucket that an element describes. The only page of a small bucket is in the element itself.
-     */
+    /** Returns the root page of the bucket in an element. An inline bucket's page is embedded in the element. */
     Page root(Page page, int index) throws IOException, CorruptionException {
         ByteString bucket = page.value(index);
         if (bucket.size() < Page.HEADER_BYTES) {
-            throw page.corrupt(index, "a bucket has " + bucket.size() + " bytes, fewer than every bucket has");
+            throw page.corrupt(index, "bucket header is too short (" + bucket.size() + " bytes)");
         }
         long root = Page.littleEndian(bucket).getLong(0);
         if (root != 0) {
@@ -236,23 +229,22 @@ public final class BoltFile implements Closeable {
         Page inline =
                 new Page(path, 0, page.valueOffset(index) + Page.HEADER_BYTES, bucket.substring(Page.HEADER_BYTES));
         if (!inline.leaf) {
-            throw page.corrupt(index, "a bucket within an element is a branch, which leads nowhere");
+            throw page.corrupt(index, "inline bucket has a branch page");
         }
         return inline;
     }
 
-    /** Reads a page of a tree, with its overflow pages. */
+    /** Reads and parses a page, including its overflow pages. */
     Page page(long id) throws IOException, CorruptionException {
         return new Page(path, id, id * pageSize, bytes(id));
     }
 
-    /** The bytes of a page, with its overflow pages. */
+    /** Reads the bytes of a page, including its overflow pages. */
     ByteString bytes(long id) throws IOException, CorruptionException {
         if (id < 2 || id >= meta.highWater()) {
             throw corrupt(
                     0,
-                    "the file refers to page " + Long.toUnsignedString(id) + ", but only pages 2 to "
-                            + (meta.highWater() - 1) + " are in use");
+                    "page ID " + Long.toUnsignedString(id) + " is out of range (2 to " + (meta.highWater() - 1) + ")");
         }
         ByteString firstPage = read(id * pageSize, pageSize);
         long overflow = Integer.toUnsignedLong(Page.littleEndian(firstPage).getInt(12));
@@ -263,22 +255,20 @@ public final class BoltFile implements Closeable {
         if (overflow >= meta.highWater() - id) {
             throw corrupt(
                     id * pageSize + 12,
-                    "page " + id + " is said to run over into " + overflow + " pages, beyond the last that is used");
+                    "page " + id + " has " + overflow + " overflow pages, which exceeds the high-water mark");
         }
         if (length > MAX_PAGE_BYTES) {
-            throw corrupt(
-                    id * pageSize + 12,
-                    "page " + id + " is said to have " + length + " bytes, more than etcd's values take");
+            throw corrupt(id * pageSize + 12, "page " + id + " is implausibly large (" + length + " bytes)");
         }
-        // The page may be undamaged, but it does not fit into memory.
+        // The page may be valid, but does not fit in the heap.
         if (length > Runtime.getRuntime().maxMemory() / 4) {
-            throw new IOException("page " + id + " of " + path + " is too large to check here, with " + length
-                    + " bytes: check the file on a machine with more memory");
+            throw new IOException("page " + id + " of " + path + " is too large to check (" + length
+                    + " bytes). Check the file on a machine with more memory");
         }
         return read(id * pageSize, (int) length);
     }
 
-    /** Reads bytes of the file. It is damage if the file ends before them. */
+    /** Reads a range of the file. A premature end of file is reported as corruption. */
     ByteString read(long offset, int length) throws IOException, CorruptionException {
         ByteBuffer bytes = ByteBuffer.allocate(length);
         try {
@@ -288,7 +278,7 @@ public final class BoltFile implements Closeable {
         }
         if (bytes.hasRemaining()) {
             throw corrupt(
-                    offset, "there should be " + length + " bytes here, but the whole file has only " + channel.size());
+                    offset, "unexpected end of file: cannot read " + length + " bytes, file size is " + channel.size());
         }
         return UnsafeByteOperations.unsafeWrap(bytes.array());
     }
@@ -297,10 +287,7 @@ public final class BoltFile implements Closeable {
         return read(Page.HEADER_BYTES, META_BYTES).concat(read((long) pageSize + Page.HEADER_BYTES, META_BYTES));
     }
 
-    /**
-     * Refuses empty, compressed and SQLite files. Operators mistake them for a backend file, and the message says what they
-     * are.
-     */
+    /** Rejects empty, compressed and SQLite files with a specific message, because they are common mistakes. */
     private void rejectOtherFormats() throws IOException, CorruptionException {
         if (channel.size() == 0) {
             throw corrupt(0, "the file is empty");
@@ -309,20 +296,19 @@ public final class BoltFile implements Closeable {
                 .formatHex(read(0, (int) Math.min(Page.HEADER_BYTES, channel.size()))
                         .toByteArray());
         if (header.equals(SQLITE_HEADER)) {
-            throw new IOException(path + " is a SQLite database, not a backend file of etcd. k3s uses one instead of"
-                    + " etcd, unless it runs with --cluster-init. To read it: sqlite3 " + path + " .tables");
+            throw new IOException(path + " is a SQLite database, not an etcd database. k3s uses SQLite"
+                    + " unless it runs with --cluster-init. To read it: sqlite3 " + path + " .tables");
         }
         for (Map.Entry<String, String> format : DECOMPRESSORS.entrySet()) {
             if (header.startsWith(format.getKey())) {
-                throw corrupt(
-                        0, "the file is compressed; unpack it first (" + format.getValue() + ") and check the result");
+                throw corrupt(0, "the file is compressed; decompress it with " + format.getValue() + " first");
             }
         }
     }
 
     /**
-     * Finds the page size. Each meta page contains it. If the first one is not valid, the second one must be searched
-     * for, because its place depends on the page size.
+     * Reads the page size from a meta page. If the first is invalid, probes for the second, whose offset depends on the
+     * page size.
      */
     private int findPageSize() throws IOException, CorruptionException {
         Corruption firstError;
@@ -338,13 +324,11 @@ public final class BoltFile implements Closeable {
                 if (meta(1, offset, read(offset, META_BYTES)).pageSize() == candidate) {
                     return candidate;
                 }
-            } catch (CorruptionException e) {
-                // Pages may be larger.
+            } catch (CorruptionException ignored) {
+                // Try the next page size.
             }
         }
-        throw corrupt(
-                firstError.offset(),
-                "no meta page is valid, so the data cannot be found (" + firstError.problem() + ")");
+        throw corrupt(firstError.offset(), "no valid meta page (" + firstError.problem() + ")");
     }
 
     private Meta meta(int page, long offset, ByteString bytes) throws CorruptionException {
@@ -352,7 +336,7 @@ public final class BoltFile implements Closeable {
         if (Page.readUint32(meta, 0) != META_MAGIC) {
             throw corrupt(
                     offset,
-                    "meta page " + page + " does not begin as one of bbolt: "
+                    "meta page " + page + " has an invalid magic number: "
                             + Long.toHexString(Page.readUint32(meta, 0)));
         }
         // 64-bit FNV-1a.
@@ -363,24 +347,25 @@ public final class BoltFile implements Closeable {
         if (meta.getLong(META_CHECKSUM_OFFSET) != checksum) {
             throw corrupt(
                     offset + META_CHECKSUM_OFFSET,
-                    "the checksum of meta page " + page + " is " + Long.toHexString(meta.getLong(META_CHECKSUM_OFFSET))
-                            + ", and of its bytes " + Long.toHexString(checksum));
+                    "meta page " + page + " has a checksum mismatch: stored "
+                            + Long.toHexString(meta.getLong(META_CHECKSUM_OFFSET)) + ", computed "
+                            + Long.toHexString(checksum));
         }
         if (meta.getInt(4) != 2) {
             throw corrupt(
                     offset + 4,
-                    "meta page " + page + " is of version " + Page.readUint32(meta, 4) + "; only 2 is known");
+                    "meta page " + page + " has unsupported version " + Page.readUint32(meta, 4) + " (expected 2)");
         }
         long size = Page.readUint32(meta, 8);
         if (size < 512 || size > 1 << 20 || Long.bitCount(size) != 1) {
-            throw corrupt(offset + 8, "meta page " + page + " says that a page has " + size + " bytes");
+            throw corrupt(offset + 8, "meta page " + page + " has an invalid page size: " + size);
         }
         long highWater = meta.getLong(40);
-        // No file can have more pages.
+        // A larger value would overflow the file size.
         if (highWater < 3 || highWater > Long.MAX_VALUE / size) {
             throw corrupt(
                     offset + 40,
-                    "meta page " + page + " says that " + Long.toUnsignedString(highWater) + " pages are used");
+                    "meta page " + page + " has an invalid high-water mark: " + Long.toUnsignedString(highWater));
         }
         return new Meta((int) size, meta.getLong(16), highWater, meta.getLong(48));
     }
@@ -391,12 +376,12 @@ public final class BoltFile implements Closeable {
     }
 
     /**
-     * Walks through trees and never visits a page twice, so it terminates whatever the file contains. It reports
-     * damaged pages and keys out of order, and continues after them.
+     * Traverses trees, visiting each page at most once so that it terminates on any input. Reports corrupt pages and
+     * misordered keys, and continues past them.
      */
     final class TreeWalker {
 
-        /** The pages that were visited, including their overflow pages. */
+        /** Includes overflow pages. */
         final BitSet visitedPages = new BitSet();
 
         private final Consumer<Corruption> corruptions;
@@ -406,11 +391,12 @@ public final class BoltFile implements Closeable {
         }
 
         /**
-         * Visits all elements of the leaves below a page, in their order.
+         * Visits the leaf elements of a subtree in order.
          *
-         * @param depth how many pages are above this one
-         * @param low the least key that is allowed; null if there is no limit
-         * @param high all keys must be less than this; null if there is no limit
+         * @param tree the name of the tree in messages
+         * @param depth the depth of {@code page}, 0 for a root
+         * @param low the inclusive lower bound for keys, or null
+         * @param high the exclusive upper bound for keys, or null
          */
         void visitSubtree(
                 Page page,
@@ -446,18 +432,18 @@ public final class BoltFile implements Closeable {
 
         private void markVisited(Page page, String tree, int depth) throws CorruptionException {
             if (depth == MAX_DEPTH) {
-                throw page.corrupt(0, "the tree of " + tree + " is more than " + MAX_DEPTH + " pages deep");
+                throw page.corrupt(0, tree + " exceeds the maximum depth of " + MAX_DEPTH);
             }
             if (depth > 0 && page.count == 0) {
                 throw page.corrupt(0, "page " + page.id + " of " + tree + " is empty");
             }
-            // The page of a small bucket is in an element, and has no number.
+            // An inline page has no ID.
             if (page.id != 0) {
                 int from = Math.toIntExact(page.id);
                 int to = from + page.bytes.size() / pageSize;
                 int overlap = visitedPages.nextSetBit(from);
                 if (overlap >= 0 && overlap < to) {
-                    throw page.corrupt(0, "page " + page.id + " is in use already elsewhere");
+                    throw page.corrupt(0, "page " + page.id + " is referenced more than once");
                 }
                 visitedPages.set(from, to);
             }
@@ -471,17 +457,18 @@ public final class BoltFile implements Closeable {
                 @Nullable ByteString low,
                 @Nullable ByteString high) {
             ByteString key = page.key(index);
-            String problem = previousKey != null && KEY_ORDER.compare(key, previousKey) <= 0
-                    ? "does not come after the one before it"
-                    : low != null && KEY_ORDER.compare(key, low) < 0
-                            ? "belongs before the page in which it is"
-                            : high != null && KEY_ORDER.compare(key, high) >= 0
-                                    ? "belongs behind the page in which it is"
-                                    : "";
-            if (!problem.isEmpty()) {
-                corruptions.accept(
-                        page.corrupt(index, "a key of " + tree + ' ' + problem).corruption());
+            String problem;
+            if (previousKey != null && KEY_ORDER.compare(key, previousKey) <= 0) {
+                problem = "is out of order";
+            } else if (low != null && KEY_ORDER.compare(key, low) < 0) {
+                problem = "is below its page's range";
+            } else if (high != null && KEY_ORDER.compare(key, high) >= 0) {
+                problem = "is above its page's range";
+            } else {
+                return;
             }
+            corruptions.accept(
+                    page.corrupt(index, "a key in " + tree + ' ' + problem).corruption());
         }
     }
 }

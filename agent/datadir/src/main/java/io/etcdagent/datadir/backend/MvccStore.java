@@ -25,13 +25,13 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a backend file, {@code member/snap/db}, as etcd does (etcd, server/storage/schema and mvcc). etcd may have the
- * file open: {@link #read} returns the state after one commit, or fails. Damaged parts are reported, and the rest is
- * returned. All keys are held in memory, as in etcd itself.
+ * Reads etcd's data from a database file (etcd, server/storage/schema and mvcc). etcd may have the file open: {@link
+ * #read} either sees a single commit or fails. Corrupt parts are reported and skipped. As in etcd itself, all keys are
+ * held in memory.
  */
 public final class MvccStore {
 
-    /** How often a read is tried if etcd commits meanwhile, which it does ten times a second at most. */
+    /** A read is retried if etcd commits concurrently, which it does at most ten times per second. */
     private static final int MAX_ATTEMPTS = 3;
 
     private static final int REVISION_BYTES = 17;
@@ -43,26 +43,24 @@ public final class MvccStore {
         this.file = file;
     }
 
-    /**
-     * Reads something from the file. It may be called several times, and must not read anything after it has returned.
-     */
+    /** A query on the store. It may be retried, and must not access the store after it returns. */
     @FunctionalInterface
     public interface Query<T> {
         T apply(MvccStore store) throws IOException, CorruptionException;
     }
 
     /**
-     * What was read.
+     * The result of a query.
      *
-     * @param corruptions the damaged parts, which are missing in the value
+     * @param corruptions the corrupt parts that were skipped
      */
     public record QueryResult<T>(T value, CorruptionCollector corruptions) {}
 
     /**
-     * Reads from a file in its state after one commit.
+     * Runs a query against a single commit of a file.
      *
-     * @throws IOException if the file does not exist or may not be read, or if etcd commits faster than it can be read
-     * @throws CorruptionException if the damage makes the data unreachable
+     * @throws IOException if the file is missing or unreadable, or changes during every attempt
+     * @throws CorruptionException if corruption makes the data unreachable
      */
     public static <T> QueryResult<T> read(Path path, Query<T> query) throws IOException, CorruptionException {
         for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
@@ -80,22 +78,21 @@ public final class MvccStore {
                 }
             }
         }
-        throw new IOException("etcd writes to " + path + " faster than it can be read; take a snapshot and read that:"
+        throw new IOException(path + " changes too quickly to be read consistently. Read a snapshot instead:"
                 + " etcd-agentctl snapshot FILE");
     }
 
     /**
-     * The state of the member and of its backend file, as {@code db meta -o json} prints it.
+     * The output of {@code db meta -o json}.
      *
      * @param inUse whether a running etcd has the file open
-     * @param usedBytes the size up to the last page that was ever used
-     * @param consistentIndex the index of the last raft entry that was applied to the file; unsigned
-     * @param term the raft term of that entry; etcd writes it from 3.5 on
-     * @param compacted the history before this revision is deleted, or being deleted; 0 if there was no compaction
-     * @param compactionFinished false while a compaction is still deleting
-     * @param storageVersion etcd writes it from 3.6 on
-     * @param clusterVersion the version on which the members agreed
-     * @param leaseBytes the size of the pages that hold the leases
+     * @param usedBytes the size up to the high-water mark
+     * @param consistentIndex the unsigned index of the last applied raft entry
+     * @param term the term of that entry; present since etcd 3.5
+     * @param compacted the revision of the latest compaction, finished or not, or 0
+     * @param compactionFinished false while a compaction is in progress
+     * @param storageVersion present since etcd 3.6
+     * @param leaseBytes the size of the lease bucket
      */
     @Json
     public record Info(
@@ -118,7 +115,7 @@ public final class MvccStore {
             long leaseBytes,
             List<String> alarms) {}
 
-    /** The version on which the members agreed; empty until they have. */
+    /** Returns the cluster version, or empty if it has not been decided yet. */
     public Optional<String> clusterVersion() throws IOException, CorruptionException {
         return text(values("cluster").get("clusterVersion"));
     }
@@ -154,11 +151,11 @@ public final class MvccStore {
     }
 
     /**
-     * A key after its last change.
+     * The latest state of a key.
      *
-     * @param lease the id of its lease; 0 if it has none
-     * @param deleted whether the last change deleted it; lease, version and the size of the value are then 0
-     * @param olderBytes the size of keys and values in its older revisions, which only a compaction frees
+     * @param lease the ID of the attached lease, or 0
+     * @param deleted whether the key is deleted, in which case lease, version and value size are 0
+     * @param olderBytes the size of the key's older revisions, which only compaction frees
      */
     @SuppressWarnings("ArrayRecordComponent") // never compared, and the array is not shared
     public record Key(
@@ -171,23 +168,23 @@ public final class MvccStore {
             boolean deleted,
             long olderBytes) {}
 
-    /** The keys in their order, including deleted ones that are still in the file. */
+    /** Sorted keys, including deleted keys that have not been compacted. */
     public record Keys(long revision, List<Key> keys) {}
 
     /**
-     * The keys at a revision.
+     * Returns the keys with a prefix at a revision.
      *
-     * @param requestedRevision empty for the newest
-     * @throws IOException if the revision is compacted, or not in the file yet
+     * @param requestedRevision the revision, or empty for the latest
+     * @throws IOException if the revision is compacted or in the future
      */
     public Keys keys(OptionalLong requestedRevision, byte[] prefix) throws IOException, CorruptionException {
-        long revision = revision(requestedRevision);
+        long revision = resolveRevision(requestedRevision);
         ByteString keyPrefix = ByteString.copyFrom(prefix);
         Map<ByteString, Key> latest = new HashMap<>();
         forEachChange(revision, change -> {
             if (change.key().startsWith(keyPrefix)) {
                 Key previous = latest.get(change.key());
-                // A change shares the memory of its page. Copying the name frees the page.
+                // Copy the key, so that it does not retain its page.
                 byte[] name = previous == null ? change.key().toByteArray() : previous.name();
                 long olderBytes = previous == null ? 0 : previous.olderBytes() + name.length + previous.valueSize();
                 latest.put(
@@ -210,12 +207,12 @@ public final class MvccStore {
     }
 
     /**
-     * A change of a key (mvccpb.KeyValue).
+     * One revision of a key (mvccpb.KeyValue).
      *
-     * @param revision the main revision: that of the transaction
-     * @param deleted whether it deleted the key; everything after the key is then empty or 0
-     * @param modRevision the same revision, as the entry itself contains it
-     * @param version how often the key was changed since it was created, from 1
+     * @param revision the main revision, from the bucket key
+     * @param deleted whether this is a tombstone, in which case all components after {@code key} are empty or 0
+     * @param modRevision the revision as stored in the value; equal to {@code revision} unless corrupt
+     * @param version the number of writes since the key was created, starting at 1
      */
     public record Change(
             long revision,
@@ -227,7 +224,7 @@ public final class MvccStore {
             long version,
             long lease) {
 
-        /** Whether the numbers fit together. That finds damage that protobuf does not notice. */
+        /** Cross-checks the revisions, which detects corruption that protobuf parsing does not. */
         private boolean isConsistent() {
             return deleted
                     || (modRevision == revision
@@ -238,19 +235,19 @@ public final class MvccStore {
         }
     }
 
-    /** The changes of a key in their order. */
+    /** The revisions of a key, oldest first. */
     public record History(long revision, List<Change> changes) {}
 
     /**
-     * The changes of a key that are still in the file.
+     * Returns the uncompacted revisions of a key.
      *
-     * @param requestedRevision the last revision; empty for the newest
-     * @param allChanges false for the last change only
-     * @throws IOException if the revision is compacted, or not in the file yet
+     * @param requestedRevision the last revision to include, or empty for the latest
+     * @param allChanges false to return only the last change
+     * @throws IOException if the revision is compacted or in the future
      */
     public History history(OptionalLong requestedRevision, byte[] name, boolean allChanges)
             throws IOException, CorruptionException {
-        long revision = revision(requestedRevision);
+        long revision = resolveRevision(requestedRevision);
         ByteString key = ByteString.copyFrom(name);
         List<Change> history = new ArrayList<>();
         forEachChange(revision, change -> {
@@ -265,19 +262,19 @@ public final class MvccStore {
     }
 
     /**
-     * A lease as it was granted. The time that remains is not in the file: the leader keeps it in memory.
+     * A lease. The remaining TTL is not persisted; only the leader tracks it.
      *
-     * @param ttl in seconds, as granted
+     * @param ttl the granted TTL in seconds
      */
     public record Lease(long id, long ttl, List<byte[]> keys) {}
 
-    /** The leases in the order of their ids, each with its keys at the newest revision. */
+    /** The leases sorted by ID, with their keys at the latest revision. */
     public record Leases(long revision, List<Lease> leases) {}
 
     public Leases leases() throws IOException, CorruptionException {
         Map<Long, Lease> leases = new LinkedHashMap<>();
         walk("lease", (key, value) -> {
-            Lease lease = lease(key, value);
+            Lease lease = parseLease(key, value);
             leases.put(lease.id(), lease);
         });
         Keys keys = keys(OptionalLong.empty(), new byte[0]);
@@ -288,8 +285,8 @@ public final class MvccStore {
             } else if (key.lease() != 0) {
                 corruptions.accept(file.corrupt(
                                 0,
-                                "a key, changed last at revision " + key.modRevision() + ", belongs to lease "
-                                        + HexFormat.of().toHexDigits(key.lease()) + ", which is not there")
+                                "the key modified at revision " + key.modRevision() + " refers to missing lease "
+                                        + HexFormat.of().toHexDigits(key.lease()))
                         .corruption());
             }
         }
@@ -297,9 +294,9 @@ public final class MvccStore {
     }
 
     /**
-     * The members of the cluster, as this file lists them.
+     * The cluster membership recorded in the file.
      *
-     * @param removed the ids of removed members, as etcd prints them
+     * @param removed the hexadecimal IDs of removed members
      */
     @Json
     public record Members(List<StoredMember> members, List<String> removed) {}
@@ -317,7 +314,7 @@ public final class MvccStore {
         return check(() -> {});
     }
 
-    /** Like {@link #check()}, and calls {@code beforeEntry} for each entry, which may throw to end the check. */
+    /** Like {@link #check()}, but calls {@code beforeEntry} before each entry. It may throw to abort the check. */
     public BoltCheck.CheckResult check(Runnable beforeEntry) throws IOException {
         return BoltCheck.of(file, (bucket, key, value) -> {
             beforeEntry.run();
@@ -328,12 +325,12 @@ public final class MvccStore {
                     }
                     Change change = parseChange(key, value);
                     if (!change.isConsistent()) {
-                        throw new IOException("revision " + change.revision() + " says that it is revision "
-                                + change.modRevision() + ", version " + change.version() + " of a key created at "
-                                + change.createRevision());
+                        throw new IOException("revision " + change.revision() + " is inconsistent: mod revision "
+                                + change.modRevision() + ", create revision " + change.createRevision() + ", version "
+                                + change.version());
                     }
                 }
-                case "lease" -> lease(key, value);
+                case "lease" -> parseLease(key, value);
                 case "members" -> StoredMember.read(key.toStringUtf8(), value);
                 case "alarm" -> parseAlarm(key);
                 default -> {}
@@ -341,7 +338,7 @@ public final class MvccStore {
         });
     }
 
-    /** Visits the changes in the file up to a revision, in order. */
+    /** Visits all changes up to a revision, oldest first. */
     private void forEachChange(long revision, Consumer<Change> visitor) throws IOException, CorruptionException {
         walk("key", (key, value) -> {
             if (isRevisionBump(key, value)) {
@@ -355,8 +352,8 @@ public final class MvccStore {
     }
 
     /**
-     * Whether this is the entry without a key that {@code snapshot restore --bump-revision} writes. That option
-     * requires {@code --mark-compacted}, so an empty entry after the last compaction has another cause.
+     * Returns whether this is the empty entry that {@code snapshot restore --bump-revision} writes. That option
+     * requires {@code --mark-compacted}, so an empty entry after the last compaction is corruption.
      */
     private boolean isRevisionBump(ByteString key, ByteString value) throws IOException {
         try {
@@ -364,26 +361,26 @@ public final class MvccStore {
                     && key.size() == REVISION_BYTES
                     && mainRevision(key) <= compaction().revision();
         } catch (CorruptionException e) {
-            throw new IOException("an entry is empty, and the compacted revision cannot be read", e);
+            throw new IOException("found an empty entry, and cannot read the compact revision", e);
         }
     }
 
-    /** The wanted revision, or the newest one. Fails if the file does not contain it. */
-    private long revision(OptionalLong requestedRevision) throws IOException, CorruptionException {
+    /** Returns the requested or latest revision, and verifies that the file contains it. */
+    private long resolveRevision(OptionalLong requestedRevision) throws IOException, CorruptionException {
         Compaction compaction = compaction();
         long latest = latestRevision(compaction);
         long revision = requestedRevision.orElse(latest);
         if (revision < compaction.revision()) {
             throw new IOException(
-                    "revision " + revision + " has been compacted; the oldest one left is " + compaction.revision());
+                    "revision " + revision + " has been compacted; the oldest available is " + compaction.revision());
         }
         if (revision > latest) {
-            throw new IOException("revision " + revision + " is not in this file; the newest is " + latest);
+            throw new IOException("revision " + revision + " is not in this file; the latest is " + latest);
         }
         return revision;
     }
 
-    /** The newest compaction. etcd refuses older revisions as soon as it begins. */
+    /** The latest compaction. etcd rejects older revisions as soon as it is scheduled. */
     private record Compaction(long revision, boolean finished) {}
 
     private Compaction compaction() throws IOException, CorruptionException {
@@ -398,17 +395,17 @@ public final class MvccStore {
         return new Compaction(Math.max(revisions[0], revisions[1]), revisions[0] <= revisions[1]);
     }
 
-    /** The revision of the last entry; if damage makes that unreachable, of the last entry that can be read. */
+    /** Returns the revision of the last entry or, if that is corrupt, of the last readable entry. */
     private long latestRevision(Compaction compaction) throws IOException, CorruptionException {
-        // A new store has revision 1, at which nothing was changed.
+        // An empty store is at revision 1.
         long[] latest = {Math.max(1, compaction.revision())};
         try {
             Optional<ByteString> last = file.lastKey("key");
             if (last.isEmpty() || isRevision(last.get())) {
                 return Math.max(latest[0], last.map(MvccStore::bigEndian).orElse(0L));
             }
-        } catch (CorruptionException e) {
-            // The walk reports the damage.
+        } catch (CorruptionException ignored) {
+            // Fall back to a full scan, which reports the corruption.
         }
         walk("key", (key, value) -> latest[0] = Math.max(latest[0], mainRevision(key)));
         return latest[0];
@@ -418,7 +415,7 @@ public final class MvccStore {
         file.walk(bucket, visitor, corruptions);
     }
 
-    /** All entries of a small bucket. */
+    /** Loads a small bucket into a map. */
     private Map<String, ByteString> values(String bucket) throws IOException, CorruptionException {
         Map<String, ByteString> values = new HashMap<>();
         walk(bucket, (key, value) -> values.put(key.toStringUtf8(), value));
@@ -426,8 +423,8 @@ public final class MvccStore {
     }
 
     /**
-     * Whether this has the form of a key in the bucket {@code key}: two numbers with an underscore between them, and a
-     * t at the end for a deletion.
+     * Returns whether the bytes are an encoded revision: main and sub revision separated by {@code _}, followed by
+     * {@code t} for a tombstone.
      */
     private static boolean isRevision(ByteString key) {
         boolean isTombstone = key.size() == REVISION_BYTES + 1 && key.byteAt(REVISION_BYTES) == 't';
@@ -436,8 +433,7 @@ public final class MvccStore {
 
     private static long mainRevision(ByteString key) throws IOException {
         if (!isRevision(key)) {
-            throw new IOException("this should be a revision, which has 17 bytes with a _ between its two numbers,"
-                    + " or 18 bytes for a deletion");
+            throw new IOException("malformed revision: expected 17 bytes (18 for a tombstone) with a '_' separator");
         }
         return bigEndian(key);
     }
@@ -446,7 +442,7 @@ public final class MvccStore {
         return bytes.asReadOnlyByteBuffer().getLong();
     }
 
-    /** Reads mvccpb.KeyValue, stored under its revision. */
+    /** Parses an mvccpb.KeyValue. */
     private static Change parseChange(ByteString entryKey, ByteString entryValue) throws IOException {
         long revision = mainRevision(entryKey);
         ByteString key = ByteString.EMPTY;
@@ -475,18 +471,17 @@ public final class MvccStore {
                 revision, entryKey.size() > REVISION_BYTES, key, value, createRevision, modRevision, version, lease);
     }
 
-    /** Reads leasepb.Lease. */
-    private static Lease lease(ByteString key, ByteString value) throws IOException {
+    /** Parses a leasepb.Lease. */
+    private static Lease parseLease(ByteString key, ByteString value) throws IOException {
         ProtoMessage lease = new ProtoMessage(value);
         long id = lease.number(1);
         if (key.size() != Long.BYTES || id != bigEndian(key)) {
-            throw new IOException("the entry of another lease contains lease "
-                    + HexFormat.of().toHexDigits(id));
+            throw new IOException("lease " + HexFormat.of().toHexDigits(id) + " is stored under the wrong key");
         }
         return new Lease(id, lease.number(2), new ArrayList<>());
     }
 
-    /** Describes an etcdserverpb.AlarmMember in words. */
+    /** Formats an etcdserverpb.AlarmMember. */
     private static String parseAlarm(ByteString key) throws IOException {
         ProtoMessage alarm = new ProtoMessage(key);
         long type = alarm.number(2);

@@ -9,8 +9,8 @@ import java.nio.ByteOrder;
 import java.nio.file.Path;
 
 /**
- * A page of a tree, with its overflow pages (bbolt, internal/common/page.go). The constructor checks that its elements
- * are within it and do not overlap. {@link BoltFile} checks the pages to which they lead.
+ * A branch or leaf page, including its overflow pages (bbolt, internal/common/page.go). The constructor verifies that
+ * the elements are in bounds and do not overlap; {@link BoltFile} verifies the child pages.
  */
 final class Page {
 
@@ -22,8 +22,8 @@ final class Page {
     private static final int ELEMENT_BYTES = 16;
 
     /**
-     * Enough for thousands of etcd's short keys. All branches on the way to a leaf are in memory at once, so they must
-     * be small.
+     * Enough for thousands of etcd's short keys. Must be small, because all branches on the path to a leaf are in
+     * memory at once.
      */
     private static final int MAX_BRANCH_BYTES = 1 << 20;
 
@@ -36,8 +36,10 @@ final class Page {
     private final ByteBuffer buffer;
 
     /**
-     * @param id the page number that the header must contain; 0 for the page of a small bucket, which is in an element
-     * @param offset where the page begins in the file
+     * Parses and validates a page.
+     *
+     * @param id the expected page ID, or 0 for an inline page
+     * @param offset the file offset of the page
      */
     Page(Path file, long id, long offset, ByteString bytes) throws CorruptionException {
         this.file = file;
@@ -46,14 +48,14 @@ final class Page {
         this.bytes = bytes;
         this.buffer = littleEndian(bytes);
         if (bytes.size() < HEADER_BYTES) {
-            throw corruptAt(0, "a page has " + bytes.size() + " bytes, fewer than every page has");
+            throw corruptAt(0, "page is too short (" + bytes.size() + " bytes)");
         }
         if (buffer.getLong(0) != id) {
-            throw corruptAt(0, "page " + id + " has the number " + Long.toUnsignedString(buffer.getLong(0)));
+            throw corruptAt(0, "page " + id + " has a mismatched ID: " + Long.toUnsignedString(buffer.getLong(0)));
         }
         int flags = buffer.getShort(8) & 0xffff;
         if (flags != LEAF && flags != BRANCH) {
-            throw corruptAt(8, "page " + id + " is " + describeType(flags) + ", but should be a leaf or a branch");
+            throw corruptAt(8, "page " + id + " has type " + describeType(flags) + ", expected leaf or branch");
         }
         this.leaf = flags == LEAF;
         this.count = buffer.getShort(10) & 0xffff;
@@ -63,39 +65,38 @@ final class Page {
     private void checkElements() throws CorruptionException {
         if (!leaf && (count == 0 || bytes.size() > MAX_BRANCH_BYTES)) {
             throw corruptAt(
-                    10, "page " + id + " is a branch of " + bytes.size() + " bytes that leads to " + count + " pages");
+                    10,
+                    "branch page " + id + " has an invalid size (" + bytes.size() + " bytes, " + count + " children)");
         }
         long end = HEADER_BYTES + (long) count * ELEMENT_BYTES;
         if (end > bytes.size()) {
-            throw corruptAt(10, "page " + id + " is said to have " + count + " elements, which do not fit into it");
+            throw corruptAt(10, "page " + id + " is too small for its " + count + " elements");
         }
-        // No element before this one overlaps another, or reaches beyond end.
+        // Invariant: the preceding elements do not overlap, and none extends past end.
         for (int index = 0; index < count; index++) {
             long start = dataOffset(index);
             long length = keyLength(index) + valueLength(index);
-            // An empty element may be anywhere, but within the page.
+            // An empty element may be anywhere within the page.
             if ((length > 0 && start < end) || length > bytes.size() - start) {
                 throw corrupt(
                         index,
-                        "element " + index + " of page " + id + " is said to lie from byte " + start + " to "
-                                + (start + length) + " of the page, where there is no room for it");
+                        "element " + index + " of page " + id + " (bytes " + start + " to " + (start + length)
+                                + ") is out of bounds or overlaps another");
             }
             end = length > 0 ? start + length : end;
         }
     }
 
-    /** Describes the type of a page. */
     private static String describeType(int flags) {
         return switch (flags) {
-            case BRANCH -> "a branch";
-            case LEAF -> "a leaf";
-            case META -> "a meta page";
-            case FREELIST -> "a list of free pages";
-            default -> "of the unknown type 0x" + Integer.toHexString(flags);
+            case BRANCH -> "branch";
+            case LEAF -> "leaf";
+            case META -> "meta";
+            case FREELIST -> "freelist";
+            default -> "0x" + Integer.toHexString(flags);
         };
     }
 
-    /** The bytes as little-endian numbers. */
     static ByteBuffer littleEndian(ByteString bytes) {
         return bytes.asReadOnlyByteBuffer().slice().order(ByteOrder.LITTLE_ENDIAN);
     }
@@ -130,7 +131,7 @@ final class Page {
         return bytes.substring(start, start + (int) valueLength(index));
     }
 
-    /** Where a value begins in the file. */
+    /** Returns the file offset of an element's value. */
     long valueOffset(int index) {
         return offset + dataOffset(index) + keyLength(index);
     }
@@ -139,12 +140,12 @@ final class Page {
         return (buffer.getInt(elementOffset(index)) & 1) != 0;
     }
 
-    /** The page below an element of a branch. */
+    /** Returns the ID of the child page of a branch element. */
     long child(int index) {
         return buffer.getLong(elementOffset(index) + 8);
     }
 
-    /** Calls the visitor with an element of a leaf. */
+    /** Passes a leaf element to the visitor, converting parse errors to corruption. */
     void visit(int index, BoltFile.EntryVisitor visitor) throws CorruptionException {
         try {
             visitor.visit(key(index), value(index));

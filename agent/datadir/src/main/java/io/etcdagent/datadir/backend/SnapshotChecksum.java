@@ -7,12 +7,12 @@ import java.util.HexFormat;
 import java.util.Optional;
 
 /**
- * Verifies the checksum of a snapshot while the snapshot is read. A snapshot is a member's backend file, followed by
- * the SHA-256 of that file (etcdutl/snapshot/v3_snapshot.go).
+ * Verifies the checksum of a snapshot incrementally. A snapshot is a database file followed by its SHA-256
+ * (etcdutl/snapshot/v3_snapshot.go).
  */
 public final class SnapshotChecksum {
 
-    /** The length of the checksum. */
+    /** The length of the trailing checksum. */
     public static final int BYTES = 32;
 
     private final MessageDigest digest;
@@ -20,17 +20,17 @@ public final class SnapshotChecksum {
     private int expectedLength;
     private long remainingBytes;
 
-    /** @param databaseBytes the length of the backend file, without the checksum */
+    /** Creates a verifier for a database of the given length, excluding the checksum. */
     public SnapshotChecksum(long databaseBytes) {
         this.remainingBytes = databaseBytes;
         try {
             this.digest = MessageDigest.getInstance("SHA-256");
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java has SHA-256", e);
+            throw new IllegalStateException("SHA-256 is not available", e);
         }
     }
 
-    /** Adds the next part of the snapshot. The position of the buffer stays. */
+    /** Consumes the next chunk without changing the buffer's position. */
     public void update(ByteBuffer chunk) {
         int dataLength = (int) Math.min(remainingBytes, chunk.remaining());
         digest.update(chunk.slice(chunk.position(), dataLength));
@@ -40,23 +40,24 @@ public final class SnapshotChecksum {
         expectedLength += checksumLength;
     }
 
-    /** Compares the checksums once the whole snapshot was read. Returns how they differ; empty if they match. */
+    /** Returns a description of the mismatch, or empty if the checksum matches. Call after the last chunk. */
     public Optional<String> mismatch() {
         byte[] actual;
         try {
             actual = ((MessageDigest) digest.clone()).digest();
         } catch (CloneNotSupportedException e) {
-            throw new IllegalStateException("Java's own SHA-256 can be cloned", e);
+            throw new IllegalStateException("the SHA-256 digest is not cloneable", e);
         }
         HexFormat hex = HexFormat.of();
         return MessageDigest.isEqual(actual, expected)
                 ? Optional.empty()
-                : Optional.of("its SHA-256 is " + hex.formatHex(actual) + ", but etcd sent " + hex.formatHex(expected));
+                : Optional.of(
+                        "computed SHA-256 " + hex.formatHex(actual) + ", but etcd sent " + hex.formatHex(expected));
     }
 
     /**
-     * The SHA-256 of the whole snapshot, checksum included, in lower-case hexadecimal as {@code sha256sum} prints it.
-     * Call it last, because it resets the digest.
+     * Returns the SHA-256 of the entire snapshot including its trailer, as {@code sha256sum} prints it. Must be called
+     * last, because it resets the digest.
      */
     public String snapshotSha256() {
         return HexFormat.of().formatHex(digest.digest(expected));

@@ -1,7 +1,7 @@
 /**
- * The file in which etcd keeps its state, {@code member/snap/db}. {@link BoltFile} reads its pages and buckets, which
- * are bbolt's. {@link MvccStore} reads the keys, leases and members that etcd puts into them. {@link BoltCheck} finds
- * damage, for {@code etcd-agentctl db check}. The file may be damaged anywhere, so nothing in it is trusted.
+ * Reads etcd's database file, {@code member/snap/db}. {@link BoltFile} handles bbolt's pages and buckets, {@link
+ * MvccStore} decodes etcd's keys, leases and members, and {@link BoltCheck} implements {@code etcd-agentctl db check}.
+ * The file may be corrupt, so all of it is treated as untrusted input.
  */
 @NullMarked
 package io.etcdagent.datadir.backend;

@@ -10,19 +10,19 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * The kernel's list of file locks. A running etcd holds a write lock on the newest segment of its log. We look for the
- * lock in this list, because trying to take it could keep an etcd from starting.
+ * Inspects the kernel's table of file locks. A running etcd holds a write lock on its latest WAL segment. Testing the
+ * lock by acquiring it could prevent etcd from starting.
  */
 public final class LockTable {
 
-    /** Kind, mode, access, process, device and inode (proc_locks(5)). */
+    /** Lock type, mode, access, PID, device and inode (proc_locks(5)). */
     private static final Pattern WRITE_LOCK =
             Pattern.compile("\\d+: (?:OFDLCK|FLOCK|POSIX) +\\w+ +WRITE +\\S+ ([0-9a-f]+):([0-9a-f]+):(\\d+) .*");
 
     private final Path table;
     private final Path mounts;
 
-    /** @param table a file in the format of proc_locks(5) */
+    /** Creates an instance that reads a file in the format of proc_locks(5). */
     public LockTable(Path table) {
         this(table, Path.of("/proc/self/mountinfo"));
     }
@@ -32,22 +32,22 @@ public final class LockTable {
         this.mounts = mounts;
     }
 
-    /** The list of this machine. */
+    /** Returns the lock table of this host. */
     public static LockTable system() {
         return new LockTable(Path.of("/proc/locks"));
     }
 
-    /** Whether a process holds a write lock on the file; false if that is not known. */
+    /** Returns true only if the file is known to be write-locked. */
     public boolean isLocked(Path file) {
         return findWriteLock(file).orElse(false);
     }
 
-    /** Whether no process holds a write lock on the file; false if that is not known. */
+    /** Returns true only if the file is known not to be write-locked. */
     public boolean isUnlocked(Path file) {
-        return findWriteLock(file).filter(held -> !held).isPresent();
+        return !findWriteLock(file).orElse(true);
     }
 
-    /** Whether a process holds a write lock on the file; empty if that is not known. */
+    /** Returns whether the file is write-locked, or empty if that cannot be determined. */
     private Optional<Boolean> findWriteLock(Path file) {
         try (BufferedReader lines = Files.newBufferedReader(table)) {
             String inode = String.valueOf(Files.getAttribute(file, "unix:ino"));
@@ -56,16 +56,15 @@ public final class LockTable {
                     .map(WRITE_LOCK::matcher)
                     .filter(Matcher::matches)
                     .filter(lock -> lock.group(3).equals(inode))
-                    .anyMatch(lock ->
-                            device.filter(other -> !other.equals(device(lock))).isEmpty()));
+                    .anyMatch(lock -> device.isEmpty() || device.get().equals(device(lock))));
         } catch (IOException | RuntimeException e) {
             return Optional.empty();
         }
     }
 
     /**
-     * The file's device, as the kernel names it in the list of locks and in mountinfo. On btrfs, stat(2) returns a
-     * device that is in neither. Then this is empty, and only the inode is compared.
+     * Returns the file's device as it appears in /proc/locks and mountinfo. On btrfs, stat(2) reports a device that
+     * appears in neither; the result is then empty, and only the inode is compared.
      */
     private Optional<String> device(Path file) throws IOException {
         long device = (Long) Files.getAttribute(file, "unix:dev");

@@ -3,29 +3,30 @@ package io.etcdagent.datadir.wal;
 import io.avaje.jsonb.Json;
 import java.util.Locale;
 
-/** A damaged place in a log, and what etcd does about it. */
+/** A corruption in the WAL, and how etcd handles it at startup. */
 @Json
 public record WalCorruption(Kind kind, String file, long offset, String problem, EtcdAction etcdAction) {
 
     public enum Kind {
-        /** A record is longer than the rest of its file. */
+        /** A record extends past the end of its segment. */
         TRUNCATED,
-        /** The checksum of a record does not match its data. */
+        /** A record's checksum does not match its data. */
         CHECKSUM,
-        /** Not a record that etcd writes. */
+        /** A record cannot be parsed. */
         MALFORMED,
-        /** A segment does not continue the one before. */
+        /** A segment does not continue the CRC chain of the previous one. */
         CHAIN,
-        /** A segment is missing between two that are there. */
+        /** There is a gap in the segment sequence. */
         SEGMENT_MISSING,
-        /** Two segments belong to different members or clusters. */
+        /** The metadata is missing, or segments belong to different members or clusters. */
         METADATA,
         /** Committed entries are missing at the end. */
         COMMIT_BEYOND_END,
-        /** There are bytes other than zero after the last record. */
+        /** There are non-zero bytes after the last record. */
         TRAILING_DATA,
         /** Entries are missing at the beginning, and no snapshot covers them. */
         MISSING_START,
+        /** A snapshot file has an invalid checksum. */
         SNAPSHOT;
 
         @Json.Value
@@ -35,9 +36,11 @@ public record WalCorruption(Kind kind, String file, long offset, String problem,
     }
 
     public enum EtcdAction {
-        /** Treats it as a write cut off by a crash, and removes it with everything after it. */
+        /** etcd treats it as a torn write and truncates the WAL at that point. */
         TRUNCATE,
+        /** etcd refuses to start. */
         REFUSE,
+        /** etcd ignores the file. */
         SKIP;
 
         @Json.Value

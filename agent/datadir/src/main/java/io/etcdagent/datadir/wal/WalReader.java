@@ -26,35 +26,35 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a write-ahead log record by record, as etcd does when it starts (etcd, server/storage/wal: decoder.go, wal.go,
- * repair.go), and changes nothing. It stops at the first damage, as etcd does. It needs little memory, whatever lengths
- * the files claim. Not thread-safe.
+ * Reads a WAL record by record without modifying it, following etcd's startup logic (etcd, server/storage/wal:
+ * decoder.go, wal.go, repair.go). Like etcd, it stops at the first corruption. Memory use is bounded regardless of the
+ * lengths in the file. Not thread-safe.
  *
- * <p>A running etcd may be writing to the log. So an incomplete record at the end is read several times. If it stays
- * incomplete, the log ends before it, and that is no damage.
+ * <p>If etcd is running, an incomplete final record may be a write in progress. It is retried a few times, and then
+ * treated as the end of the WAL rather than as corruption.
  */
 public final class WalReader implements Closeable {
 
-    /** The place of a record. */
+    /** A byte offset within a segment. */
     @Json
     public record WalPosition(String segment, long offset) {}
 
-    /** The type of the record that begins every segment, with the checksum of all records before it. */
+    /** The first record of each segment, which holds the CRC of all preceding records. */
     private static final int CRC_RECORD_TYPE = 4;
 
-    /** The protobuf tag of a record's data: field 3, bytes. */
+    /** The protobuf tag of a record's data: field 3, length-delimited. */
     private static final int DATA_TAG = (3 << 3) | 2;
 
     private static final int FRAME_BYTES = Long.BYTES;
     private static final int SECTOR_BYTES = 512;
     private static final long LENGTH_MASK = 0x00ff_ffff_ffff_ffffL;
 
-    /** etcd before 3.5.5 refuses every record of this length or more. */
+    /** etcd before 3.5.5 rejects records of this size or larger. */
     private static final long LEGACY_MAX_RECORD_BYTES = 10 << 20;
 
     private static final int BUFFER_BYTES = 1 << 18;
 
-    /** Only the beginning of a longer record is decoded. By default etcd accepts requests of up to 1.5 MiB. */
+    /** Longer records are decoded only partially. etcd's default request limit is 1.5 MiB. */
     private static final int MAX_DECODED_BYTES = 4 << 20;
 
     private static final int MAX_ATTEMPTS = 20;
@@ -65,18 +65,18 @@ public final class WalReader implements Closeable {
     private final String firstSegment;
     private final Deque<String> remainingSegments;
 
-    /** The checksum of the data of all records so far, across segments. */
+    /** The running CRC of all record data, across segments. */
     private final CRC32C crc = new CRC32C();
 
-    /** Its value after the last valid record; 0 at the beginning, where any record may follow. */
+    /** The CRC after the last valid record. Initially 0, which accepts any starting value. */
     private int lastValidCrc;
 
     private ByteBuffer buffer = ByteBuffer.allocate(BUFFER_BYTES).order(ByteOrder.LITTLE_ENDIAN);
-    private Optional<Metadata> metadata = Optional.empty();
+    private @Nullable Metadata metadata;
     private @Nullable OpenSegment current;
     private WalPosition position = new WalPosition("", 0);
     private boolean finished;
-    private Optional<WalCorruption> corruption = Optional.empty();
+    private @Nullable WalCorruption corruption;
 
     private WalReader(Path directory, boolean live, List<String> names) {
         this.directory = directory;
@@ -86,46 +86,44 @@ public final class WalReader implements Closeable {
     }
 
     /**
-     * Opens the log in a directory.
+     * Opens the WAL in a directory.
      *
-     * @throws NoSuchFileException if there is no such directory, or no segment in it
+     * @throws NoSuchFileException if the directory is missing or has no segments
      */
     public static WalReader open(Path directory, LockTable locks) throws IOException {
         List<String> names = MemberFiles.segments(directory);
         if (names.isEmpty()) {
-            throw new NoSuchFileException(directory.toString(), null, "there is no segment of a write-ahead log in it");
+            throw new NoSuchFileException(directory.toString(), null, "no WAL segments found");
         }
-        // While etcd begins a new segment, for a moment only the previous one is locked.
+        // While etcd rotates segments, only the previous one may be locked.
         boolean live = names.subList(Math.max(0, names.size() - 2), names.size()).stream()
                 .anyMatch(name -> locks.isLocked(directory.resolve(name)));
         return new WalReader(directory, live, names);
     }
 
-    /** Whether a running etcd is using the log. */
+    /** Returns whether a running etcd is using the WAL. */
     public boolean isLive() {
         return live;
     }
 
-    /** The name of the first segment. */
     public String firstSegment() {
         return firstSegment;
     }
 
-    /** The end of the last record that belongs to the log. Known once the log has ended or the reader is closed. */
+    /** Returns the end of the last valid record. Accurate only after the end of the WAL or {@link #close}. */
     public WalPosition position() {
         return position;
     }
 
-    /** The damage at which the log ends; empty if it ends without any. */
+    /** Returns the corruption that stopped the reader, if any. */
     public Optional<WalCorruption> corruption() {
-        return corruption;
+        return Optional.ofNullable(corruption);
     }
 
     /**
-     * The next record; empty at the end of the log, or at the first damage.
+     * Returns the next record, or empty at the end of the WAL or the first corruption.
      *
-     * @throws IOException if a file cannot be read. That does not mean that the log is damaged: etcd may be able to
-     *     read it.
+     * @throws IOException if a file cannot be read, which does not imply corruption
      */
     public Optional<WalRecord> next() throws IOException {
         while (!finished) {
@@ -153,9 +151,7 @@ public final class WalReader implements Closeable {
         position = new WalPosition(name, 0);
         if (!previous.isEmpty() && sequence(name) != sequence(previous) + 1) {
             throw new BadRecordException(
-                    Kind.SEGMENT_MISSING,
-                    0,
-                    "the segment before it is missing: " + previous + " is followed by " + name);
+                    Kind.SEGMENT_MISSING, 0, "missing segment: " + previous + " is followed by " + name);
         }
         OpenSegment segment = new OpenSegment(name, MemberFiles.open(directory.resolve(name)));
         current = segment;
@@ -166,7 +162,7 @@ public final class WalReader implements Closeable {
         return Long.parseUnsignedLong(name.substring(0, 16), 16);
     }
 
-    /** Tries again if etcd may still be writing the record. */
+    /** Retries if etcd may still be writing the record. */
     private Optional<WalRecord> next(OpenSegment segment) throws IOException, BadRecordException {
         for (int attempt = 1; ; attempt++) {
             try {
@@ -183,8 +179,8 @@ public final class WalReader implements Closeable {
     }
 
     /**
-     * Sets the checksum to a value. {@link CRC32C} cannot start from a value, but for each value there are four bytes
-     * that result in it. They are found by shifting the register back, bit by bit.
+     * Seeds the CRC. {@link CRC32C} has no way to set its state, so this runs the CRC backwards to find the four input
+     * bytes that produce the value.
      */
     private void setChecksum(int value) {
         int polynomial = 0x82f63b78;
@@ -201,19 +197,19 @@ public final class WalReader implements Closeable {
     }
 
     /**
-     * Ends the reading at a record that is damaged, or that a running etcd is still writing. In the second case there
-     * are only zeros after it.
+     * Stops at a bad record, and records it as corruption unless it is a write in progress: a torn record at the end of
+     * a live WAL, followed only by zeros.
      */
     private void stop(BadRecordException error) throws IOException {
         OpenSegment segment = current;
         boolean isTornTail = error.torn && remainingSegments.isEmpty();
         if (!live || !isTornTail || segment == null || !segment.isZero(error.end, segment.size)) {
-            corruption = Optional.of(new WalCorruption(
+            corruption = new WalCorruption(
                     error.kind,
                     directory.resolve(position.segment()).toString(),
                     error.errorOffset,
                     String.valueOf(error.getMessage()),
-                    isTornTail ? EtcdAction.TRUNCATE : EtcdAction.REFUSE));
+                    isTornTail ? EtcdAction.TRUNCATE : EtcdAction.REFUSE);
         }
         finished = true;
         closeSegment();
@@ -233,7 +229,7 @@ public final class WalReader implements Closeable {
         closeSegment();
     }
 
-    /** Something is wrong with a record. */
+    /** Thrown when a record is corrupt or incomplete. */
     private static final class BadRecordException extends Exception {
 
         private static final long serialVersionUID = 1;
@@ -248,9 +244,10 @@ public final class WalReader implements Closeable {
         }
 
         /**
-         * @param errorOffset the offset of the damage
-         * @param end where the record ends
-         * @param torn whether etcd treats it as a write cut off by a crash, if it is at the end of the log
+         * Creates an exception without a stack trace.
+         *
+         * @param end the end offset of the record
+         * @param torn whether etcd would treat the record as a torn write if it is the last one
          */
         BadRecordException(Kind kind, long errorOffset, String problem, long end, boolean torn) {
             super(problem, null, false, false);
@@ -261,7 +258,7 @@ public final class WalReader implements Closeable {
         }
     }
 
-    /** A segment while it is read. */
+    /** The segment that is being read. */
     private final class OpenSegment {
 
         private final String name;
@@ -271,7 +268,7 @@ public final class WalReader implements Closeable {
         /** The end of the last record that was read. */
         private long offset;
 
-        /** The offset in the file at which the buffer begins. */
+        /** The file offset of the start of the buffer. */
         private long bufferOffset;
 
         OpenSegment(String name, FileChannel channel) throws IOException {
@@ -280,13 +277,13 @@ public final class WalReader implements Closeable {
             reload();
         }
 
-        /** Discards the buffer, so that the file is read again. */
+        /** Discards buffered data. */
         void reload() throws IOException {
             size = channel.size();
             buffer.limit(0);
         }
 
-        /** The next record; empty at the end of the segment. */
+        /** Returns the next record, or empty at the end of the segment. */
         Optional<WalRecord> next() throws IOException, BadRecordException {
             Optional<WalRecord> record = Optional.empty();
             while (record.isEmpty()) {
@@ -295,21 +292,21 @@ public final class WalReader implements Closeable {
                     return Optional.empty();
                 }
                 if (remaining < FRAME_BYTES) {
-                    throw truncated("a record begins here, but the file ends " + remaining + " bytes later");
+                    throw truncated("truncated record header: only " + remaining + " bytes remain");
                 }
                 int frame = load(offset, FRAME_BYTES);
                 long header = buffer.getLong(frame);
-                // The rest of the file is allocated, but not written yet.
+                // The rest of the file is preallocated.
                 if (header == 0) {
                     return Optional.empty();
                 }
                 long length = header & LENGTH_MASK;
                 long padding = header < 0 ? (header >>> 56) & 7 : 0;
                 if (length > remaining - FRAME_BYTES - padding) {
-                    throw truncated("a record of " + length + " bytes begins here, but the file ends "
-                            + (remaining - FRAME_BYTES) + " bytes later"
+                    throw truncated("truncated record: expected " + length + " bytes, but only "
+                            + (remaining - FRAME_BYTES) + " remain"
                             + (length >= LEGACY_MAX_RECORD_BYTES
-                                    ? "; before 3.5.5 etcd does not start with that"
+                                    ? " (etcd before 3.5.5 refuses to start with a record this large)"
                                     : ""));
                 }
                 long end = offset + FRAME_BYTES + length;
@@ -325,19 +322,19 @@ public final class WalReader implements Closeable {
         }
 
         /**
-         * Reads walpb.Record. The lengths in it are trusted only if the checksum is right.
+         * Parses a walpb.Record. Its lengths are trusted only after the checksum is verified.
          *
-         * @param end where the record ends, without padding
-         * @param paddedEnd where it ends, with padding
-         * @return empty for the record at the beginning of a segment, which has only a checksum
+         * @param end the end offset, excluding padding
+         * @param paddedEnd the end offset, including padding
+         * @return the record, or empty for the CRC record at the start of a segment
          */
         private Optional<WalRecord> readRecord(long end, long paddedEnd) throws IOException, BadRecordException {
-            long start2 = offset + FRAME_BYTES;
+            long start = offset + FRAME_BYTES;
             int type = 0;
             int storedCrc = 0;
             long dataStart = end;
             try {
-                CodedInputStream fields = bytes(start2, end).newCodedInput();
+                CodedInputStream fields = bytes(start, end).newCodedInput();
                 int tag = fields.readTag();
                 while (tag != 0 && tag != DATA_TAG) {
                     switch (tag) {
@@ -349,25 +346,25 @@ public final class WalReader implements Closeable {
                 }
                 if (tag == DATA_TAG) {
                     int length = fields.readRawVarint32();
-                    dataStart = start2 + fields.getTotalBytesRead();
+                    dataStart = start + fields.getTotalBytesRead();
                     if (length != end - dataStart) {
-                        throw new InvalidProtocolBufferException("its data does not end where it does");
+                        throw new InvalidProtocolBufferException("data length does not match the record length");
                     }
                 }
             } catch (InvalidProtocolBufferException e) {
                 throw new BadRecordException(
-                        Kind.MALFORMED, offset, describeMalformed(e), paddedEnd, isTorn(start2, paddedEnd));
+                        Kind.MALFORMED, offset, describeMalformed(e), paddedEnd, isTorn(start, paddedEnd));
             }
             if (type == CRC_RECORD_TYPE) {
                 int previous = (int) crc.getValue();
-                // If older segments were purged, any value is right.
+                // If older segments have been purged, any value is valid.
                 if (previous != 0 && previous != storedCrc) {
                     throw new BadRecordException(
                             Kind.CHAIN,
                             offset,
                             String.format(
-                                    "the log before this segment ends with the checksum %08x, but this one"
-                                            + " continues from %08x: something between them is missing",
+                                    "broken checksum chain: the previous segment ends with %08x, but this one"
+                                            + " starts from %08x, so records are missing",
                                     previous, storedCrc));
                 }
                 setChecksum(storedCrc);
@@ -383,9 +380,9 @@ public final class WalReader implements Closeable {
                         Kind.CHECKSUM,
                         offset,
                         String.format(
-                                "the checksum of the record is %08x, but should be %08x", crc.getValue(), storedCrc),
+                                "record checksum mismatch: stored %08x, computed %08x", storedCrc, crc.getValue()),
                         paddedEnd,
-                        isTorn(start2, paddedEnd));
+                        isTorn(start, paddedEnd));
             }
             try {
                 WalRecord record = WalRecord.read(type, bytes(dataStart, end));
@@ -397,34 +394,28 @@ public final class WalReader implements Closeable {
         }
 
         private static String describeMalformed(InvalidProtocolBufferException e) {
-            return "this is no record that etcd writes: " + e.getMessage();
+            return "malformed record: " + e.getMessage();
         }
 
         private void requireSameMember(WalRecord record) throws BadRecordException {
-            if (record instanceof Metadata current2) {
-                Metadata previous = metadata.orElse(current2);
-                if (!previous.equals(current2)) {
+            if (record instanceof Metadata actual) {
+                if (metadata != null && !metadata.equals(actual)) {
                     throw new BadRecordException(
                             Kind.METADATA,
                             offset,
-                            "from here on this is the log of member " + Long.toHexString(current2.memberId())
-                                    + " of cluster " + Long.toHexString(current2.clusterId())
-                                    + ", but before that it is the log of "
-                                    + Long.toHexString(previous.memberId()) + " of "
-                                    + Long.toHexString(previous.clusterId()));
+                            String.format(
+                                    "metadata mismatch: member %x of cluster %x, but earlier records belong to member %x of cluster %x",
+                                    actual.memberId(), actual.clusterId(), metadata.memberId(), metadata.clusterId()));
                 }
-                metadata = Optional.of(current2);
+                metadata = actual;
             }
         }
 
-        /**
-         * Whether at least one sector of a record is zero. etcd then assumes that a crash cut off the write: some
-         * sectors reached the disk, and this one did not.
-         */
+        /** Returns whether any sector of a record is all zeros, which etcd interprets as a torn write. */
         private boolean isTorn(long from, long to) throws IOException {
             boolean torn = false;
-            for (long start2 = from; start2 < to && !torn; start2 += SECTOR_BYTES - start2 % SECTOR_BYTES) {
-                torn = isZero(start2, Math.min(start2 - start2 % SECTOR_BYTES + SECTOR_BYTES, to));
+            for (long start = from; start < to && !torn; start += SECTOR_BYTES - start % SECTOR_BYTES) {
+                torn = isZero(start, Math.min(start - start % SECTOR_BYTES + SECTOR_BYTES, to));
             }
             return torn;
         }
@@ -436,39 +427,38 @@ public final class WalReader implements Closeable {
         private long firstNonZero(long from, long to) throws IOException {
             for (long chunkStart = from; chunkStart < to; chunkStart += BUFFER_BYTES) {
                 int length = (int) Math.min(BUFFER_BYTES, to - chunkStart);
-                int start2 = load(chunkStart, length);
-                for (int i = start2; i < start2 + length; i++) {
+                int start = load(chunkStart, length);
+                for (int i = start; i < start + length; i++) {
                     if (buffer.get(i) != 0) {
-                        return chunkStart + i - start2;
+                        return chunkStart + i - start;
                     }
                 }
             }
             return to;
         }
 
-        /** After the last record the file must be zero: it is allocated, but not written yet. */
+        /** Verifies that the preallocated space after the last record is all zeros. */
         void requireZeroTail() throws IOException, BadRecordException {
             long nonZeroOffset = live ? size : firstNonZero(offset, size);
             if (nonZeroOffset < size) {
                 throw new BadRecordException(
                         Kind.TRAILING_DATA,
                         nonZeroOffset,
-                        "the log ends at byte " + offset
-                                + ", but there are more bytes here that are not zero: a crash cut off a write,"
-                                + " or the log is damaged between these places",
+                        "non-zero data after the end of the WAL at byte " + offset
+                                + ", caused by a torn write or corruption",
                         size,
                         true);
             }
         }
 
-        /** The bytes from one offset to another; if there are very many, only the first. */
+        /** Returns a range of the file, truncated to {@link #MAX_DECODED_BYTES}. */
         private ByteString bytes(long from, long to) throws IOException {
             int length = (int) Math.min(MAX_DECODED_BYTES, to - from);
-            int start2 = load(from, length);
-            return UnsafeByteOperations.unsafeWrap(buffer.array(), start2, length);
+            int start = load(from, length);
+            return UnsafeByteOperations.unsafeWrap(buffer.array(), start, length);
         }
 
-        /** Makes sure that these bytes of the file are in the buffer, and returns their index there. */
+        /** Loads a range of the file into the buffer, and returns its index in the buffer. */
         private int load(long from, int length) throws IOException {
             if (from < bufferOffset || from + length > bufferOffset + buffer.limit()) {
                 if (buffer.capacity() < length) {
@@ -483,8 +473,8 @@ public final class WalReader implements Closeable {
                 }
                 buffer.flip();
                 if (buffer.limit() < length) {
-                    throw new IOException(directory.resolve(name) + " was cut from " + size + " to " + channel.size()
-                            + " bytes while it was read");
+                    throw new IOException(directory.resolve(name) + " was truncated from " + size + " to "
+                            + channel.size() + " bytes while being read");
                 }
             }
             return (int) (from - bufferOffset);

@@ -8,52 +8,49 @@ import java.io.IOException;
 import java.util.Optional;
 
 /**
- * A record of the log, whose checksum was right (etcd, server/storage/wal/walpb/record.proto). Ids, terms and indices
- * are unsigned.
+ * A WAL record with a valid checksum (etcd, server/storage/wal/walpb/record.proto). IDs, terms and indexes are
+ * unsigned.
  */
 public sealed interface WalRecord {
 
-    /** The member to which the log belongs. Every segment begins with it. */
+    /** Identifies the member that owns the WAL. Written at the start of every segment. */
     record Metadata(long memberId, long clusterId) implements WalRecord {}
 
-    /**
-     * What raft must save before the member answers: the term, its vote in that term, and the last index known to be
-     * committed.
-     */
+    /** Raft's persistent state: the current term, the vote in that term, and the commit index. */
     record HardState(long term, long vote, long commit) implements WalRecord {}
 
-    /** A snapshot was saved. etcd can start from it and the entries after it. */
+    /** Marks a saved snapshot, from which etcd can start by replaying the later entries. */
     record Snapshot(long index, long term) implements WalRecord {}
 
     /**
-     * An entry of raft's log.
+     * A raft log entry.
      *
-     * @param confChange whether it is a change of the members, not a request
-     * @param data valid until the next record is read; empty if it is too long to be decoded
+     * @param confChange whether the entry is a membership change rather than a request
+     * @param data the payload, valid only until the next record is read; empty if it is too large to decode
      */
     record Entry(long index, long term, boolean confChange, Optional<ByteString> data) implements WalRecord {}
 
     /**
      * Decodes the data of a record.
      *
-     * @param data if the record is very long, only the beginning
-     * @throws IOException if it is not as etcd writes it
+     * @param data the record data, which may be truncated for very large records
+     * @throws IOException if the record is malformed
      */
     static WalRecord read(int type, ByteString data) throws IOException {
         if (type == 2) {
-            return entry(data);
+            return parseEntry(data);
         }
         ProtoMessage message = new ProtoMessage(data);
         return switch (type) {
             case 1 -> new Metadata(message.number(1), message.number(2));
             case 3 -> new HardState(message.number(1), message.number(2), message.number(3));
             case 5 -> new Snapshot(message.number(1), message.number(2));
-            default -> throw new InvalidProtocolBufferException("there is no type " + type + " of records");
+            default -> throw new InvalidProtocolBufferException("unknown record type " + type);
         };
     }
 
-    /** Reads raftpb.Entry, whose last field is the data. */
-    private static Entry entry(ByteString message) throws IOException {
+    /** Parses a raftpb.Entry, whose last field is the data. */
+    private static Entry parseEntry(ByteString message) throws IOException {
         int type = 0;
         long term = 0;
         long index = 0;
@@ -77,9 +74,9 @@ public sealed interface WalRecord {
                     ? Optional.of(message.substring(from, from + size))
                     : Optional.empty();
         }
-        // Raft has a third type, but etcd does not start with such an entry.
+        // Raft defines a third entry type, but etcd refuses to start with it.
         if (type != 0 && type != 1) {
-            throw new InvalidProtocolBufferException("etcd has no entries of type " + type);
+            throw new InvalidProtocolBufferException("unsupported entry type " + type);
         }
         return new Entry(index, term, type == 1, data);
     }

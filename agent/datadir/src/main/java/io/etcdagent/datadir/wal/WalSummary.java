@@ -23,19 +23,19 @@ import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.zip.CRC32C;
 import java.util.zip.CheckedInputStream;
+import org.jspecify.annotations.Nullable;
 
 /**
- * A summary of a member's log, as {@code wal summary -o json} prints it: the member, its first and last entry, what is
- * committed, the damage, and whether etcd can start from it. Ids are in hexadecimal as etcd prints them; terms and
- * indices are unsigned.
+ * The output of {@code wal summary -o json}: the identity, index range and corruptions of a WAL, and whether etcd can
+ * start from it. IDs are hexadecimal; terms and indexes are unsigned.
  *
- * @param memberId the member to which the log belongs; empty if that could not be read
- * @param hardState the newest; empty if there is none
- * @param end the end of the last record that belongs to the log
- * @param startSnapshot from which etcd starts: the newest snapshot that is undamaged, in the log, and known to be
- *     committed; empty if etcd starts with the first entry
- * @param lastIndexAtStart the last entry that etcd has when it starts
- * @param startable whether log and snapshots allow etcd to start
+ * @param memberId the owner of the WAL; empty if the metadata is unreadable
+ * @param hardState the latest hard state, if any
+ * @param end the end of the last valid record
+ * @param startSnapshot the snapshot that etcd would start from: the latest that is valid, recorded in the WAL and
+ *     committed; empty if etcd would replay from the first entry
+ * @param lastIndexAtStart the last index that etcd would have after starting
+ * @param startable whether the WAL and snapshots allow etcd to start
  */
 @Json
 public record WalSummary(
@@ -51,11 +51,11 @@ public record WalSummary(
         long lastIndexAtStart,
         boolean startable) {
 
-    /** The last entries of the log, with none missing between them. */
+    /** The last contiguous range of entries. */
     @Json
     public record Entries(long firstIndex, long firstTerm, long lastIndex, long lastTerm) {
 
-        /** Adds an entry. It replaces all entries from its index on (Raft, section 5.3). */
+        /** Appends an entry, which replaces all entries at or after its index (Raft, section 5.3). */
         private Entries append(long index, long term) {
             return isLess(index, firstIndex) || isLess(lastIndex + 1, index)
                     ? new Entries(index, term, index, term)
@@ -63,29 +63,26 @@ public record WalSummary(
         }
     }
 
-    /**
-     * What raft must save before the member answers: the term, its vote in that term, and the last index known to be
-     * committed.
-     */
+    /** Raft's persistent state: the current term, the vote in that term, and the commit index. */
     @Json
     public record HardState(long term, String vote, long commit) {}
 
-    /** Called after each record, so that the reading ends in time. */
+    /** Checked after each record, to bound the time spent reading. */
     @FunctionalInterface
     public interface TimeLimit {
-        /** Throws if the time is over. */
+        /** Throws if the time limit is exceeded. */
         void check() throws IOException;
     }
 
     private static final Pattern SNAPSHOT_NAME = Pattern.compile("[0-9a-f]{16}-[0-9a-f]{16}\\.snap");
 
-    /** The member to which the log belongs, with its ids as numbers. */
+    /** Returns the member and cluster IDs as numbers. */
     public Optional<WalRecord.Metadata> identity() {
         return memberId.flatMap(member -> clusterId.map(cluster ->
                 new WalRecord.Metadata(Long.parseUnsignedLong(member, 16), Long.parseUnsignedLong(cluster, 16))));
     }
 
-    /** The term of the last entry that etcd has when it starts. */
+    /** Returns the term of the entry at {@link #lastIndexAtStart}. */
     public long lastTermAtStart() {
         return entries.filter(range -> range.lastIndex() == lastIndexAtStart)
                 .map(Entries::lastTerm)
@@ -94,9 +91,9 @@ public record WalSummary(
     }
 
     /**
-     * Reads a log once, from its beginning to its end.
+     * Summarizes a WAL in a single pass.
      *
-     * @throws IOException if part of the log or of the snapshots cannot be read: what seems to be missing may be there
+     * @throws IOException if a segment or snapshot is unreadable, because the summary would be misleading
      */
     public static WalSummary of(MemberFiles files, LockTable locks, TimeLimit limit) throws IOException {
         Builder builder = new Builder(files);
@@ -111,7 +108,7 @@ public record WalSummary(
         }
     }
 
-    /** The two numbers that make up the name of a segment or a snapshot. */
+    /** Returns field 0 or 1 of a segment or snapshot name, which consists of two hexadecimal numbers. */
     private static long parseNameField(String name, int fieldIndex) {
         return Long.parseUnsignedLong(name.substring(17 * fieldIndex, 17 * fieldIndex + 16), 16);
     }
@@ -124,21 +121,20 @@ public record WalSummary(
         return Long.toUnsignedString(number);
     }
 
-    /** Collects the summary while the log is read. */
     private static final class Builder {
 
         private final MemberFiles files;
 
-        /** The names of the snapshot files, the newest first. */
+        /** The names of the snapshot files, latest first. */
         private final List<String> snapshots = new ArrayList<>();
 
         private final Set<String> snapshotsInLog = new HashSet<>();
         private final List<WalCorruption> corruptions = new ArrayList<>();
-        private Optional<WalRecord.Metadata> identity = Optional.empty();
-        private Optional<WalRecord.HardState> hardState = Optional.empty();
-        private Optional<Entries> entries = Optional.empty();
+        private WalRecord.@Nullable Metadata identity;
+        private WalRecord.@Nullable HardState hardState;
+        private @Nullable Entries entries;
 
-        /** Lists the snapshots. That must come before reading the log, which then has a record of each. */
+        /** Lists the snapshots before the WAL is read, so that the WAL has a record for each of them. */
         Builder(MemberFiles files) throws IOException {
             this.files = files;
             if (!Files.notExists(files.snap())) {
@@ -149,45 +145,43 @@ public record WalSummary(
 
         void add(WalRecord record) {
             if (record instanceof WalRecord.Metadata metadata) {
-                identity = Optional.of(metadata);
+                identity = metadata;
             } else if (record instanceof WalRecord.HardState state) {
-                hardState = Optional.of(state);
+                hardState = state;
             } else if (record instanceof WalRecord.Snapshot snapshot) {
                 snapshotsInLog.add(String.format("%016x-%016x.snap", snapshot.term(), snapshot.index()));
             } else if (record instanceof WalRecord.Entry entry) {
                 long index = entry.index();
                 long term = entry.term();
-                entries = Optional.of(entries.map(range -> range.append(index, term))
-                        .orElseGet(() -> new Entries(index, term, index, term)));
+                entries = entries == null ? new Entries(index, term, index, term) : entries.append(index, term);
             }
         }
 
         WalSummary build(WalReader reader) throws IOException {
             reader.corruption().ifPresent(corruptions::add);
-            long commit = hardState.map(WalRecord.HardState::commit).orElse(0L);
+            long commit = hardState == null ? 0 : hardState.commit();
             Optional<String> start = startSnapshot(commit);
             long snapshotIndex = start.map(name -> parseNameField(name, 1)).orElse(0L);
-            long last = entries.map(Entries::lastIndex)
-                    .filter(index -> !isLess(index, snapshotIndex))
-                    .orElse(snapshotIndex);
-            if (identity.isEmpty() && reader.corruption().isEmpty()) {
-                addFatal(Kind.METADATA, reader.position(), "the log ends without any record that says whose it is");
+            long last =
+                    entries == null || isLess(entries.lastIndex(), snapshotIndex) ? snapshotIndex : entries.lastIndex();
+            if (identity == null && reader.corruption().isEmpty()) {
+                addFatal(Kind.METADATA, reader.position(), "the WAL has no metadata record (member and cluster ID)");
             }
             checkStart(reader.firstSegment(), start, snapshotIndex);
             if (isLess(last, commit)) {
                 addFatal(
                         Kind.COMMIT_BEYOND_END,
                         reader.position(),
-                        "the log knows entry " + unsigned(commit) + " to be committed, and ends with "
-                                + unsigned(last));
+                        "the commit index is " + unsigned(commit) + ", but the WAL ends at index " + unsigned(last));
             }
             return new WalSummary(
                     files.wal().toString(),
                     reader.isLive(),
-                    identity.map(metadata -> Long.toHexString(metadata.memberId())),
-                    identity.map(metadata -> Long.toHexString(metadata.clusterId())),
-                    entries,
-                    hardState.map(state -> new HardState(state.term(), Long.toHexString(state.vote()), state.commit())),
+                    Optional.ofNullable(identity).map(metadata -> Long.toHexString(metadata.memberId())),
+                    Optional.ofNullable(identity).map(metadata -> Long.toHexString(metadata.clusterId())),
+                    Optional.ofNullable(entries),
+                    Optional.ofNullable(hardState)
+                            .map(state -> new HardState(state.term(), Long.toHexString(state.vote()), state.commit())),
                     reader.position(),
                     corruptions,
                     start,
@@ -195,10 +189,7 @@ public record WalSummary(
                     corruptions.stream().noneMatch(corruption -> corruption.etcdAction() == EtcdAction.REFUSE));
         }
 
-        /**
-         * Finds the snapshot from which etcd starts: the newest that is in the log, known to be committed, and
-         * undamaged.
-         */
+        /** Returns the latest snapshot that is recorded in the WAL, committed and valid. */
         private Optional<String> startSnapshot(long commit) throws IOException {
             for (String name : snapshots) {
                 if (snapshotsInLog.contains(name) && !isLess(commit, parseNameField(name, 1))) {
@@ -207,13 +198,13 @@ public record WalSummary(
                         return Optional.of(name);
                     }
                     corruptions.add(new WalCorruption(
-                            Kind.SNAPSHOT, file.toString(), 0, "its checksum does not match", EtcdAction.SKIP));
+                            Kind.SNAPSHOT, file.toString(), 0, "snapshot checksum mismatch", EtcdAction.SKIP));
                 }
             }
             return Optional.empty();
         }
 
-        /** Whether a snapshot matches its checksum. It is a snappb.Snapshot: a checksum, and then the data. */
+        /** Verifies a snappb.Snapshot, which consists of a CRC followed by the data. */
         private static boolean hasValidChecksum(Path snapshot) throws IOException {
             try (InputStream bytes = new BufferedInputStream(Channels.newInputStream(MemberFiles.open(snapshot)))) {
                 boolean hasCrcTag = bytes.read() == 1 << 3;
@@ -232,21 +223,21 @@ public record WalSummary(
         }
 
         /**
-         * Checks that the log has every entry after the snapshot. etcd first looks for the segment by its name, and
-         * then needs the entries.
+         * Verifies that the WAL has every entry after the snapshot. etcd selects the first segment by its name, so both
+         * the name and the entries must cover the snapshot index.
          */
         private void checkStart(String segment, Optional<String> start, long snapshotIndex) {
             long segmentIndex = parseNameField(segment, 1);
-            long first = entries.map(Entries::firstIndex).orElse(segmentIndex);
+            long first = entries == null ? segmentIndex : entries.firstIndex();
             if (isLess(snapshotIndex, segmentIndex) || isLess(snapshotIndex + 1, first)) {
                 addFatal(
                         Kind.MISSING_START,
                         new WalPosition(segment, 0),
-                        "the log begins with entry " + unsigned(isLess(segmentIndex, first) ? first : segmentIndex)
-                                + ", and "
+                        "the WAL starts at index " + unsigned(isLess(segmentIndex, first) ? first : segmentIndex)
+                                + ", but "
                                 + (start.isPresent()
-                                        ? "the newest snapshot to start from ends with entry " + unsigned(snapshotIndex)
-                                        : "no snapshot covers the entries before it"));
+                                        ? "the latest usable snapshot is at index " + unsigned(snapshotIndex)
+                                        : "no snapshot covers the earlier entries"));
             }
         }
 

@@ -9,14 +9,15 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * Which entries of a WAL may change keys, users or roles. A backend's consistent index alone does not show what the
- * backend lacks, because etcd does not save it after every entry that changes nothing.
+ * Tracks which WAL entries may change keys, users or roles. The consistent index alone does not show what a database
+ * file is missing, because etcd does not persist it after every no-op entry.
  */
 public final class WalWrites {
 
     /**
-     * The InternalRaftRequest fields (etcd, api/etcdserverpb/raft_internal.proto) of requests that change no key, user or role: none, v2, range, compaction, lease grant, alarm, lease checkpoint,
-     * logins, reads of users and roles, and cluster attributes.
+     * The InternalRaftRequest fields (etcd, api/etcdserverpb/raft_internal.proto) of requests that change no key, user
+     * or role: none, v2, range, compaction, lease grant, alarm, lease checkpoint, logins, reads of users and roles, and
+     * cluster attributes.
      */
     private static final Set<Integer> NON_DATA_REQUESTS =
             Set.of(0, 2, 3, 7, 8, 10, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302);
@@ -32,7 +33,7 @@ public final class WalWrites {
     private WalWrites() {}
 
     /**
-     * Reads the whole log.
+     * Reads the entire WAL.
      *
      * @throws IOException if the WAL is missing, unreadable, or so corrupt that etcd would refuse it
      */
@@ -46,16 +47,15 @@ public final class WalWrites {
                     result.commitIndex = state.commit();
                 }
             }
-            Optional<WalCorruption> corruption =
-                    reader.corruption().filter(candidate -> candidate.etcdAction() == EtcdAction.REFUSE);
-            if (corruption.isPresent()) {
+            Optional<WalCorruption> corruption = reader.corruption();
+            if (corruption.isPresent() && corruption.get().etcdAction() == EtcdAction.REFUSE) {
                 throw new IOException(corruption.get().toString());
             }
         }
         return result;
     }
 
-    /** An entry replaces all entries from its index on (Raft, section 5.3). */
+    /** An entry replaces all entries at or after its index (Raft, section 5.3). */
     private void add(WalRecord.Entry entry) {
         if (entry.index() < firstIndex || entry.index() > lastIndex + 1) {
             firstIndex = entry.index();
@@ -88,7 +88,7 @@ public final class WalWrites {
                 .orElse(0);
     }
 
-    /** The last index that the WAL knows to be committed. A start of etcd applies the entries up to it. */
+    /** Returns the commit index, up to which etcd applies entries at startup. */
     public long commitIndex() {
         return commitIndex;
     }
@@ -97,7 +97,7 @@ public final class WalWrites {
         return lastIndex;
     }
 
-    /** Counts the writes after the first index, up to and including the second. Missing entries count as writes. */
+    /** Counts the writes in the index range {@code (after, upTo]}. Missing entries count as writes. */
     public long count(long after, long upTo) {
         if (upTo <= after) {
             return 0;
@@ -112,9 +112,9 @@ public final class WalWrites {
     }
 
     /**
-     * The highest index at which the data is certainly the same as at this one.
+     * Returns the highest index at which the data is guaranteed to be the same as at {@code index}.
      *
-     * @param latestTerm the cluster's latest term. Uncommitted entries of an earlier one may have been replaced
+     * @param latestTerm the cluster's latest term; uncommitted entries from earlier terms may have been replaced
      */
     public long unchangedUpTo(long index, long latestTerm) {
         long limit = lastTerm >= latestTerm ? lastIndex : Math.min(commitIndex, lastIndex);

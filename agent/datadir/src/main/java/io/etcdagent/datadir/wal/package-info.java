@@ -1,6 +1,6 @@
 /**
- * etcd's write-ahead log. {@link WalReader} reads its records, {@link WalWrites} finds the entries that change data, and
- * {@link WalSummary} says whether etcd can start from them.
+ * Reads etcd's write-ahead log (WAL). {@link WalReader} reads the records, {@link WalWrites} finds the entries that
+ * change data, and {@link WalSummary} determines whether etcd can start.
  */
 @NullMarked
 package io.etcdagent.datadir.wal;

@@ -45,7 +45,7 @@ class BoltFileTest {
     void open_oneCorruptMetaPage_usesTheOther() throws Exception {
         byte[] validBytes = writer(4096, 10).bucket("b", entries(10, 10)).write();
         try (BoltFile boltFile = BoltFile.open(writeFile(validBytes))) {
-            assertEquals(7, boltFile.meta().transaction(), "the later one");
+            assertEquals(7, boltFile.meta().transaction(), "the newer meta page wins");
         }
         for (int page = 0; page < 2; page++) {
             byte[] bytes = validBytes.clone();
@@ -58,7 +58,8 @@ class BoltFileTest {
             assertEquals(keys(10), read(file, "b"));
             List<String> findings = check(file);
             assertEquals(1, findings.size());
-            assertTrue(findings.get(0).startsWith("the checksum of meta page " + page + " is "), findings::toString);
+            assertTrue(
+                    findings.get(0).startsWith("meta page " + page + " has a checksum mismatch"), findings::toString);
         }
     }
 
@@ -71,13 +72,13 @@ class BoltFileTest {
         String problem = assertThrows(CorruptionException.class, () -> BoltFile.open(file))
                 .corruption()
                 .problem();
-        assertTrue(problem.startsWith("no meta page is valid"), problem);
+        assertTrue(problem.startsWith("no valid meta page"), problem);
     }
 
     @Test
     void walk_pageCycle_reportsCorruptionAndContinues() throws Exception {
         byte[] bytes = writer(512, 4).bucket("b", entries(16, 10)).write();
-        // Pages 2 to 5 are leaves, and page 6 is the branch above them. This makes the branch its own second child.
+        // Pages 2 to 5 are leaves under branch page 6. Make the branch its own second child.
         ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).putLong(6 * 512 + 16 + 16 + 8, 6);
         Path file = writeFile(bytes);
         List<String> problems = new ArrayList<>();
@@ -85,7 +86,7 @@ class BoltFileTest {
         assertTrue(actualKeys.containsAll(keys(16).subList(0, 4)), actualKeys::toString);
         assertTrue(actualKeys.containsAll(keys(16).subList(8, 16)), actualKeys::toString);
         assertFalse(problems.isEmpty());
-        assertTrue(check(file).contains("page 6 is in use already elsewhere"));
+        assertTrue(check(file).contains("page 6 is referenced more than once"));
     }
 
     @Test
@@ -94,9 +95,7 @@ class BoltFileTest {
         int keyOffset = indexOf(bytes, "key-005");
         bytes[keyOffset + 6] = '9';
         assertEquals(
-                List.of(
-                        "a key of bucket b belongs behind the page in which it is",
-                        "a key of bucket b does not come after the one before it"),
+                List.of("a key in bucket b is above its page's range", "a key in bucket b is out of order"),
                 check(writeFile(bytes)));
     }
 
@@ -107,12 +106,9 @@ class BoltFileTest {
         assertValid(file);
     }
 
-    /** Files that operators mistake for a backend file. */
+    /** Covers files that operators commonly mistake for a database file. */
     @ParameterizedTest
-    @CsvSource({
-        "'', the file is empty",
-        "PK\3\4 and so on, the file is compressed; unpack it first (unzip) and check the result"
-    })
+    @CsvSource({"'', the file is empty", "PK\3\4 and so on, the file is compressed; decompress it with unzip first"})
     void open_otherFileFormat_namesTheFormat(String content, String problem) throws Exception {
         Path file = writeFile(content.getBytes(StandardCharsets.ISO_8859_1));
         assertEquals(
@@ -122,7 +118,7 @@ class BoltFileTest {
                         .problem());
     }
 
-    /** A copy of a running etcd's file can look like this, if its beginning is older than the rest. */
+    /** A copy of a live database can look like this if its meta pages are older than the rest. */
     @Test
     void check_requiredBucketMissing_reportsTornCopy() throws Exception {
         Path file = writeFile(new BoltFileWriter(4096, 4)
@@ -132,10 +128,10 @@ class BoltFileTest {
         assertEquals(keys(4), read(file, "b"));
         List<String> findings = check(file);
         assertEquals(1, findings.size());
-        assertTrue(findings.get(0).contains("a copy of a running etcd's file that is torn"), findings::toString);
+        assertTrue(findings.get(0).contains("a torn copy of a live database"), findings::toString);
     }
 
-    /** A writer that has already added the buckets of every etcd. */
+    /** Returns a writer that already contains the buckets that etcd requires. */
     private static BoltFileWriter writer(int pageSize, int perPage) {
         return new BoltFileWriter(pageSize, perPage)
                 .inlineBucket("key", List.of())

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** However a backend file is damaged, reading it ends soon, and each error says what is wrong. */
+/** Fuzzes a real database file. Reading must always terminate quickly and fail only with a descriptive error. */
 @Tag("long")
 class CorruptDatabaseIT {
 
@@ -39,7 +39,7 @@ class CorruptDatabaseIT {
             etcd.defragment();
             writes.put(100);
             etcd.member().stop();
-            // The unused end is cut off: etcd lets its file grow far beyond what it uses.
+            // Drop the unused tail, because etcd preallocates far more than it uses.
             try (BoltFile file = BoltFile.open(etcd.databaseFile())) {
                 validBytes = Arrays.copyOf(
                         Files.readAllBytes(etcd.databaseFile()),
@@ -50,8 +50,8 @@ class CorruptDatabaseIT {
     }
 
     /**
-     * Reads everything in a file, and returns whether it is undamaged. Fails on any exception but a
-     * {@link CorruptionException} that says what is wrong.
+     * Runs every query on a file and returns whether it is valid. Fails on any exception other than a {@link
+     * CorruptionException} with a description.
      */
     private static boolean isValid(byte[] bytes) throws IOException {
         Path file = Files.write(directory.resolve("db"), bytes);
@@ -71,7 +71,7 @@ class CorruptDatabaseIT {
                 valid = false;
             }
         }
-        assertTrue(System.nanoTime() - startNanos < MAX_READ_TIME.toNanos(), "it took too long");
+        assertTrue(System.nanoTime() - startNanos < MAX_READ_TIME.toNanos(), "reading took too long");
         return valid;
     }
 
@@ -86,14 +86,14 @@ class CorruptDatabaseIT {
             }
             detected += isValid(bytes) ? 0 : 1;
         }
-        // Damage in a value or in an unused page cannot be noticed.
-        assertTrue(detected > validBytes.length / region / 20, detected + " were found");
+        // Corruption in values and unused pages is undetectable.
+        assertTrue(detected > validBytes.length / region / 20, "detected only " + detected);
     }
 
     @Test
     void read_truncatedFile_isAlwaysDetected() throws IOException {
         for (int length = validBytes.length - PAGE_BYTES; length >= 0; length -= PAGE_BYTES) {
-            assertFalse(isValid(Arrays.copyOf(validBytes, length)), "cut at " + length);
+            assertFalse(isValid(Arrays.copyOf(validBytes, length)), "truncated at " + length);
         }
     }
 
@@ -108,7 +108,7 @@ class CorruptDatabaseIT {
             }
             detected += isValid(bytes) ? 0 : 1;
         }
-        assertTrue(detected > 500, detected + " were found");
+        assertTrue(detected > 500, "detected only " + detected);
     }
 
     private static void corrupt(byte[] bytes, Random random) {
@@ -117,7 +117,7 @@ class CorruptDatabaseIT {
         switch (random.nextInt(5)) {
             case 0 -> bytes[random.nextInt(bytes.length)] = (byte) random.nextInt();
             case 1 -> bytes[page + 8 + random.nextInt(8)] = (byte) (random.nextBoolean() ? 0xff : random.nextInt());
-            // One of the numbers that say where the elements are.
+            // Overwrite an element's offset or length.
             case 2 -> {
                 byte[] number = new byte[4];
                 random.nextBytes(number);

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Compares the content of a backend file with the answers of the etcd that wrote it. */
+/** Compares the contents of a database file with the responses of the etcd that wrote it. */
 @Timeout(600)
 class MvccStoreIT {
 
@@ -40,7 +40,7 @@ class MvccStoreIT {
     @TempDir
     Path directory;
 
-    /** Reads from a file, which must be undamaged. */
+    /** Runs a query and asserts that it finds no corruption. */
     private static <T> T read(Path file, MvccStore.Query<T> query) throws IOException, CorruptionException {
         MvccStore.QueryResult<T> result = MvccStore.read(file, query);
         assertEquals(List.of(), result.corruptions().retained());
@@ -107,21 +107,21 @@ class MvccStoreIT {
 
     private static void assertOutOfRangeRevisionsFail(EtcdFixture etcd, long first, long latest) {
         assertEquals(
-                "revision " + (first - 1) + " has been compacted; the oldest one left is " + first,
+                "revision " + (first - 1) + " has been compacted; the oldest available is " + first,
                 assertThrows(IOException.class, () -> keys(etcd.databaseFile(), first - 1))
                         .getMessage());
         assertEquals(
-                "revision " + (latest + 1) + " is not in this file; the newest is " + latest,
+                "revision " + (latest + 1) + " is not in this file; the latest is " + latest,
                 assertThrows(IOException.class, () -> keys(etcd.databaseFile(), latest + 1))
                         .getMessage());
     }
 
-    /** Compares the keys at the newest and at an earlier revision, and the history of the key with the most changes. */
+    /** Compares the keys at the latest and an older revision, and the history of the most modified key. */
     private static void assertMatchesEtcd(EtcdFixture etcd, long olderRevision) throws Exception {
         long latest = etcd.revision();
-        // etcd commits writes to the file up to a tenth of a second later.
+        // etcd commits to the file up to 100 ms after a write.
         Await.until(
-                "all is committed",
+                "all writes are committed",
                 TIMEOUT,
                 () -> read(etcd.databaseFile(), MvccStore::info).revision() == latest);
         assertEquals(withoutValues(etcd.keys(latest)), keys(etcd.databaseFile(), latest));
@@ -226,7 +226,7 @@ class MvccStoreIT {
         assertEquals(1, read(file, MvccStore::check).corruptions().size());
     }
 
-    /** Simulates commits with two files, one with a single key and one with many, which overwrite each other. */
+    /** Simulates commits by alternating the file between a one-key and a 300-key database. */
     @Test
     void read_concurrentCommits_retriesThenFails() throws Exception {
         byte[] before = new StoreWriter().put("before", "1").write();
@@ -270,7 +270,7 @@ class MvccStoreIT {
         assertEquals(count + "\n", Commands.runJava("64m", ReadKeysMain.class, file.toString()));
     }
 
-    /** Reads a file in a process of its own. */
+    /** Reads a file in a separate JVM. */
     static final class ReadKeysMain {
 
         private ReadKeysMain() {}

@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.Set;
 
-/** Puts, overwrites and deletes random keys, many in each transaction. The same seed gives the same writes. */
+/** Generates reproducible random puts, overwrites and deletes in large transactions. */
 final class RandomWrites {
 
     private static final int OPS_PER_TRANSACTION = 100;
@@ -29,10 +29,7 @@ final class RandomWrites {
         this.random = new Random(seed);
     }
 
-    /**
-     * Puts that many new keys in several transactions, which also change and delete some earlier keys. Returns the last
-     * revision.
-     */
+    /** Writes {@code count} new keys, modifying and deleting some existing ones, and returns the last revision. */
     long put(int count) {
         if (leases.size() < 20) {
             leases.add(etcd.grantLease(3600 + leases.size()));

@@ -11,8 +11,8 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * Writes backend files that are hard to get from a real etcd: with other page sizes, deep trees with little data, and
- * buckets within their elements.
+ * Writes bbolt files that are hard to obtain from a real etcd: unusual page sizes, deep trees with little data, and
+ * inline buckets.
  */
 public final class BoltFileWriter {
 
@@ -28,7 +28,7 @@ public final class BoltFileWriter {
     private final Map<String, byte[]> buckets = new TreeMap<>();
     private long nextPage = 2;
 
-    /** A key and its value, each byte as a character. */
+    /** A key-value pair, encoded as ISO 8859-1. */
     public record Entry(String key, String value) {
 
         public static Entry of(byte[] key, byte[] value) {
@@ -37,7 +37,7 @@ public final class BoltFileWriter {
         }
     }
 
-    /** An element of a page. In a branch it has a child page instead of a value. */
+    /** A page element. Branch elements have a child page instead of a value. */
     private record Element(Entry entry, long child, boolean bucket) {
 
         byte[] key() {
@@ -50,16 +50,16 @@ public final class BoltFileWriter {
     }
 
     /**
-     * Begins a file.
+     * Creates a writer.
      *
-     * @param elementsPerPage how many elements each page has; if they do not fit into it, it gets overflow pages
+     * @param elementsPerPage the number of elements on each page; overflow pages are added as needed
      */
     public BoltFileWriter(int pageSize, int elementsPerPage) {
         this.pageSize = pageSize;
         this.elementsPerPage = elementsPerPage;
     }
 
-    /** Adds a bucket with a tree of its own. */
+    /** Adds a bucket with its own pages. */
     public BoltFileWriter bucket(String name, List<Entry> entries) {
         long root = tree(leafElements(entries));
         buckets.put(
@@ -72,7 +72,7 @@ public final class BoltFileWriter {
         return this;
     }
 
-    /** Adds a bucket that lies within the element that names it. */
+    /** Adds an inline bucket. */
     public BoltFileWriter inlineBucket(String name, List<Entry> entries) {
         byte[] page = page(0, LEAF, leafElements(entries), 0);
         buckets.put(
@@ -101,7 +101,7 @@ public final class BoltFileWriter {
         byte[] bytes = allocate(page, META, pageSize);
         ByteBuffer meta = writeHeader(bytes, page, META, 0);
         meta.putInt(0xED0CDAED).putInt(2).putInt(pageSize).putInt(0);
-        // etcd has not kept a list of free pages in the file since 3.4, and writes -1 as its page.
+        // etcd has not persisted the freelist since 3.4, and writes -1 as its page ID.
         meta.putLong(root).putLong(0).putLong(-1).putLong(nextPage).putLong(transaction);
         long hash = 0xcbf29ce484222325L;
         for (int i = HEADER_BYTES; i < meta.position(); i++) {
@@ -164,7 +164,7 @@ public final class BoltFileWriter {
         return bytes;
     }
 
-    /** Allocates whole pages for that many bytes. The page of a bucket within an element gets exactly that many. */
+    /** Allocates a buffer rounded up to whole pages, except for an inline page. */
     private byte[] allocate(long id, int type, int length) {
         boolean inline = id == 0 && type == LEAF;
         return new byte[inline ? length : (length + pageSize - 1) / pageSize * pageSize];

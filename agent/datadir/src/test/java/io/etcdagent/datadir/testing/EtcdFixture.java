@@ -28,7 +28,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** A cluster with one member, and a client for it. */
+/** A single-member cluster with a gRPC client. */
 public final class EtcdFixture implements AutoCloseable {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
@@ -39,9 +39,9 @@ public final class EtcdFixture implements AutoCloseable {
     private final ManagedChannel channel;
 
     /**
-     * Starts the member and waits until it serves.
+     * Starts the member and waits until it is ready.
      *
-     * @param flags more of etcd's flags, {@code --name=value}
+     * @param flags additional etcd flags, as {@code --name=value}
      */
     public EtcdFixture(String... flags) {
         cluster = LocalCluster.plain(1, List.of(flags));
@@ -50,7 +50,7 @@ public final class EtcdFixture implements AutoCloseable {
                 .usePlaintext()
                 .maxInboundMessageSize(Integer.MAX_VALUE)
                 .build();
-        // The cluster version is an entry in the log. It may come seconds after etcd has begun to serve.
+        // The cluster version is a WAL entry, which may be written seconds after etcd starts serving.
         Await.until("the cluster has a version", TIMEOUT, () -> {
             try (InputStream response = url.resolve("/version").toURL().openStream()) {
                 return !new String(response.readAllBytes(), StandardCharsets.UTF_8).contains("not_decided");
@@ -66,7 +66,6 @@ public final class EtcdFixture implements AutoCloseable {
         return new Etcdctl(member().clientUrl());
     }
 
-    /** The backend file. */
     public Path databaseFile() {
         return member().dataDirectory().resolve("member/snap/db");
     }
@@ -75,7 +74,7 @@ public final class EtcdFixture implements AutoCloseable {
         return KVGrpc.newBlockingStub(channel).withWaitForReady().withDeadlineAfter(1, TimeUnit.MINUTES);
     }
 
-    /** Returns the revision. */
+    /** Writes a key and returns the new revision. */
     public long put(String key, String value) {
         return kv().put(PutRequest.newBuilder()
                         .setKey(ByteString.copyFromUtf8(key))
@@ -85,7 +84,7 @@ public final class EtcdFixture implements AutoCloseable {
                 .getRevision();
     }
 
-    /** Returns the revision. */
+    /** Commits a transaction and returns the new revision. */
     public long write(TxnRequest transaction) {
         return kv().txn(transaction).getHeader().getRevision();
     }
@@ -96,7 +95,7 @@ public final class EtcdFixture implements AutoCloseable {
                 .getRevision();
     }
 
-    /** Reads all keys at a revision, page by page; 0 is the newest revision. */
+    /** Reads all keys at a revision, or at the latest if it is 0. */
     public List<KeyValue> keys(long revision) {
         List<KeyValue> keys = new ArrayList<>();
         ByteString from = NUL_KEY;
@@ -116,7 +115,7 @@ public final class EtcdFixture implements AutoCloseable {
         }
     }
 
-    /** A key as it was at a revision. */
+    /** Reads a key at a revision. */
     public KeyValue key(ByteString name, long revision) {
         return kv().range(RangeRequest.newBuilder()
                         .setKey(name)
@@ -125,7 +124,7 @@ public final class EtcdFixture implements AutoCloseable {
                 .getKvs(0);
     }
 
-    /** Grants a lease of that many seconds, and returns its id. */
+    /** Grants a lease and returns its ID. */
     public long grantLease(long seconds) {
         return LeaseGrpc.newBlockingStub(channel)
                 .withDeadlineAfter(1, TimeUnit.MINUTES)

@@ -12,10 +12,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/**
- * Writes a backend file with keys, leases and a member as etcd does, except that each change is a transaction of its
- * own.
- */
+/** Writes a database file in etcd's schema, with keys, leases and one member. Each change gets its own revision. */
 public final class StoreWriter {
 
     private static final String MEMBER_JSON =
@@ -73,7 +70,7 @@ public final class StoreWriter {
         return this;
     }
 
-    /** Records that the history before a revision was compacted, but removes nothing. */
+    /** Marks a revision as compacted without removing any entries. */
     public StoreWriter compacted(long compactRevision) {
         for (String name : List.of("scheduledCompactRev", "finishedCompactRev")) {
             meta.add(Entry.of(name.getBytes(StandardCharsets.UTF_8), revisionKey(compactRevision, "")));

@@ -21,10 +21,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.zip.CRC32C;
 
-/**
- * Writes small logs in etcd's format, with any records in any order. The checksums run through one digest from the
- * first record to the last, and share no code with the reader under test.
- */
+/** Writes small WALs with arbitrary records. The CRC chain is computed independently of the reader under test. */
 public final class WalWriter {
 
     public static final long MEMBER = 0x8e9e05c52164694dL;
@@ -46,7 +43,7 @@ public final class WalWriter {
     private long index;
     private String name = "";
 
-    /** Begins the log of {@link #MEMBER} in {@link #CLUSTER}. */
+    /** Starts a WAL for {@link #MEMBER} in {@link #CLUSTER}. */
     public WalWriter(Path directory) {
         this(directory, MEMBER, CLUSTER);
     }
@@ -69,14 +66,14 @@ public final class WalWriter {
         record(METADATA, message(number(1, member), number(2, cluster)), true);
     }
 
-    /** Begins the next segment, as etcd does when one is full. */
+    /** Rotates to the next segment. */
     public WalWriter cut(long nextIndex) {
         save(0);
         startSegment(sequence + 1, nextIndex);
         return this;
     }
 
-    /** Begins the segment after the next one, so that one is missing. */
+    /** Rotates to a new segment, leaving a gap in the sequence. */
     public WalWriter cutSkippingSegment(long nextIndex) {
         save(0);
         startSegment(sequence + 2, nextIndex);
@@ -112,9 +109,9 @@ public final class WalWriter {
     }
 
     /**
-     * Adds the request of the v2 API with which a member publishes its name and client URLs.
+     * Adds the v2 request with which a member publishes its name and client URLs.
      *
-     * @param wrapped true for the format since 3.5; before that, the request is the entry itself
+     * @param wrapped true to wrap it in an InternalRaftRequest, as etcd does since 3.5
      */
     public WalWriter v2Attributes(long entryIndex, long term, long member, String json, boolean wrapped) {
         byte[] request = message(
@@ -134,8 +131,8 @@ public final class WalWriter {
     }
 
     /**
-     * Returns the content of a snapshot file: a raftpb.Snapshot in a snappb.Snapshot. Nobody reads the store of the v2
-     * API in it, so that is all zeros.
+     * Returns the content of a snapshot file: a raftpb.Snapshot inside a snappb.Snapshot. The v2 store is never read,
+     * so it is all zeros.
      */
     public static byte[] snapshotFile(long snapshotIndex, long term) {
         byte[] content =
@@ -145,7 +142,7 @@ public final class WalWriter {
         return message(number(1, crc.getValue()), bytes(2, content));
     }
 
-    /** Adds any record, with a valid checksum. */
+    /** Adds an arbitrary record with a valid checksum. */
     public WalWriter raw(int type, byte[] data) {
         record(type, data, true);
         return this;
@@ -166,8 +163,8 @@ public final class WalWriter {
     }
 
     /**
-     * Writes the newest segment, followed by zeros as in a file of etcd. Returns where each record begins, and where
-     * the last one ends.
+     * Writes the current segment followed by zero padding. Returns the start offset of each record, followed by the end
+     * offset of the last one.
      */
     public List<Integer> save(int paddingBytes) {
         try {
@@ -183,7 +180,7 @@ public final class WalWriter {
         return offsets;
     }
 
-    /** The newest segment. */
+    /** Returns the path of the current segment. */
     public Path file() {
         return directory.resolve(name);
     }

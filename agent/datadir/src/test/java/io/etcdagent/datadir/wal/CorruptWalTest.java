@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** However a log is damaged, everything before the damage is read, and each error says what is wrong. */
+/** Fuzzes a WAL. Everything before a corruption must be read, and every corruption must have a description. */
 @Tag("long")
 @Timeout(600)
 final class CorruptWalTest {
@@ -30,13 +30,13 @@ final class CorruptWalTest {
     /** Twice the heap of {@link SummarizeMain}. */
     private static final int LARGE_RECORD_BYTES = 32 << 20;
 
-    /** Where a record's type is: after the length and the number of the field. */
+    /** The offset of the type within a record, after the length frame and the field tag. */
     private static final int TYPE_OFFSET = 9;
 
     @TempDir
     Path directory;
 
-    private Path file = Path.of("");
+    private Path file;
     private byte[] validBytes = new byte[0];
     private List<Integer> boundaries = List.of();
 
@@ -84,9 +84,9 @@ final class CorruptWalTest {
             int record = recordStart(offset);
             WalSummary summary = summarize(bytes);
             if (!isPadding(record, offset) && !isUnusedLengthByte(record, offset)) {
-                assertFalse(summary.corruptions().isEmpty(), "byte " + offset + " was flipped, and nobody noticed");
-                // Two places are noticed only later. The checksum with which a log begins is first used by the next
-                // record. And the checksum of a record does not cover its type.
+                assertFalse(summary.corruptions().isEmpty(), "undetected bit flip in byte " + offset);
+                // Two cases are detected only at a later record: the initial CRC, which the next record uses first, and
+                // the record type, which the CRC does not cover.
                 if (record > 0 && offset != record + TYPE_OFFSET) {
                     assertEquals(record, summary.end().offset(), "byte " + offset);
                 }
@@ -94,13 +94,13 @@ final class CorruptWalTest {
         }
     }
 
-    /** Whether this byte only makes the record's length a multiple of eight. Its value does not matter. */
+    /** Returns whether the byte is alignment padding, which is not checked. */
     private boolean isPadding(int record, int offset) {
         int next = boundaries.get(boundaries.indexOf(record) + 1);
         return offset >= next - (validBytes[record + 7] & 7);
     }
 
-    /** Whether this is the last byte of a length. etcd uses only its highest bit and its lowest three. */
+    /** Returns whether this is the top byte of the length frame, of which etcd uses only bits 0-2 and 7. */
     private static boolean isUnusedLengthByte(int record, int offset) {
         return offset == record + 7;
     }
@@ -111,12 +111,11 @@ final class CorruptWalTest {
         for (int length = 0; length <= end; length++) {
             int last = recordStart(length);
             WalSummary summary = summarize(Arrays.copyOf(validBytes, length));
-            assertEquals(last, summary.end().offset(), "cut at " + length);
-            // etcd cuts off an incomplete record at the end. If the log ends with a whole record, there is nothing to
-            // cut off.
+            assertEquals(last, summary.end().offset(), "truncated at " + length);
+            // etcd truncates only if the last record is incomplete.
             boolean torn = summary.corruptions().stream()
                     .anyMatch(corruption -> corruption.etcdAction() == WalCorruption.EtcdAction.TRUNCATE);
-            assertEquals(last != length, torn, "cut at " + length);
+            assertEquals(last != length, torn, "truncated at " + length);
         }
     }
 
@@ -127,7 +126,7 @@ final class CorruptWalTest {
         for (int seed = 0; seed < mutations; seed++) {
             detected += summarize(mutate(new Random(seed))).corruptions().isEmpty() ? 0 : 1;
         }
-        assertTrue(detected > mutations / 2, detected + " of " + mutations + " were noticed");
+        assertTrue(detected > mutations / 2, detected + " of " + mutations + " were detected");
     }
 
     private byte[] mutate(Random random) {
@@ -168,7 +167,7 @@ final class CorruptWalTest {
         assertEquals("0 3\n1 1\n", Commands.runJava("16m", SummarizeMain.class, large.toString(), tooLong.toString()));
     }
 
-    /** Reads logs in a process of its own, with a small heap. */
+    /** Summarizes WALs in a separate JVM with a small heap. */
     static final class SummarizeMain {
 
         private SummarizeMain() {}

@@ -19,7 +19,7 @@ final class LockTableTest {
         return isLocked(kind, access, "fe:01", "");
     }
 
-    /** @param mounts the content of mountinfo */
+    /** Checks a file against a fake /proc/locks and the given mountinfo content. */
     private boolean isLocked(String kind, String access, String device, String mounts) throws IOException {
         Path file = Files.writeString(directory.resolve("segment"), "");
         Object inode = Files.getAttribute(file, "unix:ino");

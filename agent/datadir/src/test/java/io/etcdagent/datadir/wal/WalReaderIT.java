@@ -34,14 +34,14 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Compares the logs of a real etcd with what that etcd itself answers. */
+/** Compares the WAL of a real etcd with the status that it reports. */
 @Timeout(1200)
 final class WalReaderIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final int KEY_COUNT = 150;
 
-    /** Enough to fill a segment of 64 MB and begin the next one. */
+    /** Enough to fill one 64 MB segment and start the next. */
     private static final int LARGE_VALUE_COUNT = 70;
 
     private static final int MEGABYTE = 1 << 20;
@@ -125,7 +125,7 @@ final class WalReaderIT {
                     for (int i = 1; i < LARGE_VALUE_COUNT; i++) {
                         etcd.put("large", large);
                     }
-                    // A fast machine may have written them all before the second look.
+                    // On a fast machine, the writes could otherwise finish before the second read.
                     assertTrue(twoReads.await(5, TimeUnit.MINUTES));
                     etcd.put("large", large);
                 } catch (Exception e) {
@@ -140,13 +140,13 @@ final class WalReaderIT {
                 WalSummary live = summary(etcd);
                 assertTrue(live.running());
                 assertEquals(List.of(), live.corruptions());
-                assertTrue(live.lastIndexAtStart() >= previousIndex, "the log went back");
+                assertTrue(live.lastIndexAtStart() >= previousIndex, "the last index decreased");
                 previousIndex = live.lastIndexAtStart();
                 readCount++;
                 twoReads.countDown();
             }
             writer.get();
-            assertTrue(readCount > 1, "it was not read while it was written");
+            assertTrue(readCount > 1, "no read overlapped the writes");
             long index = etcd.status().getRaftIndex();
             etcd.member().kill();
 
@@ -164,7 +164,7 @@ final class WalReaderIT {
         }
     }
 
-    /** How many large entries were purged with their segments. All entries are large, except some of the first ones. */
+    /** Returns the number of large entries in purged segments. All but the first few entries are large. */
     private static long purgedEntryCount(WalSummary summary) {
         long first = summary.entries().orElseThrow().firstIndex();
         return first == 1 ? 0 : first - 1 - (summary.lastIndexAtStart() - LARGE_VALUE_COUNT);
@@ -180,7 +180,7 @@ final class WalReaderIT {
             etcd.member().stop();
             WalSummary intact = summary(etcd);
             Path segment = Path.of(intact.directory(), intact.end().segment());
-            // The last sectors of the last record never reached the disk.
+            // Simulate a torn write by zeroing the last sectors of the last record.
             long cut = intact.end().offset() - 6 * 512;
             zero(segment, cut - cut % 512, intact.end().offset());
             WalSummary torn = summary(etcd);
@@ -190,17 +190,16 @@ final class WalReaderIT {
             etcd.member().start();
             Await.until("etcd is healthy", TIMEOUT, etcd.member()::isHealthy);
             etcd.member().stop();
-            assertEquals(List.of(), summary(etcd).corruptions(), "etcd has mended it");
+            assertEquals(List.of(), summary(etcd).corruptions(), "etcd has repaired the WAL");
             assertTrue(summary(etcd).lastIndexAtStart() >= torn.lastIndexAtStart());
 
-            // The damage is within a value. At other places etcd may first notice a wrong length or type, and print
-            // another message.
+            // Corrupt a value. Elsewhere, etcd might hit an invalid length or type first and log a different error.
             flip(segment, findOffset("key10", segment));
             WalSummary corrupt = summary(etcd);
             assertFalse(corrupt.startable(), corrupt::toString);
             int logLength = Files.readString(etcd.member().logFile()).length();
             etcd.member().start();
-            Await.until("etcd gives up", TIMEOUT, () -> !etcd.member().isRunning());
+            Await.until("etcd exits", TIMEOUT, () -> !etcd.member().isRunning());
             String logOutput = Files.readString(etcd.member().logFile()).substring(logLength);
             assertTrue(logOutput.contains("crc mismatch") || logOutput.contains("proto:"), logOutput);
         }

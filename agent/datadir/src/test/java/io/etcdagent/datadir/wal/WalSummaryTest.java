@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Summaries of logs that are damaged or unusual, and hard to get from a real etcd. */
+/** Covers corrupt and unusual WALs that are hard to obtain from a real etcd. */
 final class WalSummaryTest {
 
     private static final int PADDING_BYTES = 4096;
@@ -33,7 +33,7 @@ final class WalSummaryTest {
     @TempDir
     Path snapshots;
 
-    private WalWriter wal = new WalWriter(Path.of(""));
+    private WalWriter wal;
 
     @BeforeEach
     void setUp() {
@@ -82,14 +82,14 @@ final class WalSummaryTest {
         assertEquals(Optional.of(new WalRecord.Metadata(WalWriter.MEMBER, WalWriter.CLUSTER)), summary.identity());
     }
 
-    /** The line of /proc/locks for a segment that a running etcd has locked. */
+    /** Returns the /proc/locks line for a segment locked by etcd. */
     private static String lockLine(Path segment) throws IOException {
         long device = (Long) Files.getAttribute(segment, "unix:dev");
         return "1: OFDLCK ADVISORY  WRITE -1 %02x:%02x:%s 0 EOF\n"
                 .formatted(device >> 8 & 0xfff, device & 0xff, Files.getAttribute(segment, "unix:ino"));
     }
 
-    /** That is so for a moment when etcd begins a new segment. */
+    /** This state occurs briefly during segment rotation. */
     @Test
     void summary_onlyPreviousSegmentLocked_isRunning(@TempDir Path procDirectory) throws IOException {
         wal.put(1, 1, "a").save(0);
@@ -105,7 +105,7 @@ final class WalSummaryTest {
         return WalSummary.of(new MemberFiles(directory, snapshots), locks, () -> {});
     }
 
-    /** While etcd writes a record, some of its pages can be in the file and others not. */
+    /** While etcd is writing a record, only some of its pages may be visible. */
     @Test
     void summary_partialRecordOfRunningEtcd_isNotCorruption(@TempDir Path procDirectory) throws IOException {
         wal.put(1, 1, "a").raw(2, nonZeroEntry(2, 9000));
@@ -162,7 +162,7 @@ final class WalSummaryTest {
         assertEquals(List.of("COMMIT_BEYOND_END REFUSE"), corruptions(summary()));
     }
 
-    /** The checksums then continue from the last one in the lost segment. */
+    /** The CRC chain then continues from the purged segment. */
     @Test
     void summary_firstSegmentPurged_requiresValidSnapshot() throws IOException {
         wal.put(1, 1, "a").cut(2).put(2, 1, "b").snapshot(2, 1).state(1, 0, 2).save(PADDING_BYTES);
@@ -200,7 +200,7 @@ final class WalSummaryTest {
         assertTrue(summary.startable());
     }
 
-    /** What seems to be missing may be in the part that was not read. */
+    /** A summary would be misleading, because the unreadable file may contain the missing entries. */
     @Test
     void summary_unreadableFile_throws() throws IOException {
         wal.put(1, 1, "a").snapshot(1, 1).state(1, 0, 1).cut(2).put(2, 1, "b").save(PADDING_BYTES);
@@ -257,7 +257,7 @@ final class WalSummaryTest {
         assertFalse(corrupt.startable());
     }
 
-    /** An entry of ones, so that no sector of it is zero. */
+    /** Returns an entry filled with ones, so that none of its sectors is zero. */
     private static byte[] nonZeroEntry(int index, int length) {
         byte[] data = new byte[length + 9];
         Arrays.fill(data, (byte) 1);
