@@ -30,7 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.snakeyaml.engine.v2.api.Load;
 import org.snakeyaml.engine.v2.api.LoadSettings;
 
-/** Checks that the files for Prometheus and Grafana are valid, and use only metrics that the agent has. */
+/** Verifies that the Prometheus and Grafana files are valid and use only metrics that the agent exports. */
 class PrometheusFilesIT {
 
     private static final Path PACKAGE_DIRECTORY = Path.of("packages/prometheus");
@@ -41,15 +41,15 @@ class PrometheusFilesIT {
     private static final Pattern STRING_LITERAL = Pattern.compile("\"(?:[^\"\\\\]|\\\\.)*\"");
 
     /**
-     * A metric, and in braces the labels in its selector. Names of metrics have at least three words. Names of labels
-     * have fewer, and names of functions are followed by a bracket.
+     * Matches a metric name and its label selector. Metric names have at least three words, which distinguishes them
+     * from labels, and are not followed by a parenthesis, which distinguishes them from functions.
      */
     private static final Pattern METRIC =
             Pattern.compile("\\b(up|[a-z]+_[a-z]+_\\w+)\\b(?!\\s*[(])(?:[{]([^{}]*)[}])?");
 
     private static final Pattern MATCHED_LABEL = Pattern.compile("([a-z_]+)\\s*(?:=~|!~|!=|=)");
 
-    /** The labels that Prometheus adds to everything that it scrapes. */
+    /** The labels that Prometheus attaches to every scraped series. */
     private static final Set<String> TARGET_LABELS = Set.of("job", "instance");
 
     @TempDir
@@ -160,7 +160,7 @@ class PrometheusFilesIT {
         assertTrue(occupiedCells.size() > 1000);
     }
 
-    /** All names on the metrics page with their labels, including those for the lines of histograms. */
+    /** Returns the labels of every exported series name, including the series of histograms. */
     private static Map<String, Set<String>> exported() {
         Map<String, Set<String>> exported = new HashMap<>();
         exported.put("up", TARGET_LABELS);
@@ -206,7 +206,7 @@ class PrometheusFilesIT {
         return referenced;
     }
 
-    /** The expressions of the panels, and the queries of the variables. */
+    /** Collects the panel expressions and variable queries. */
     private static void collectExpressions(Object node, List<String> expressions) {
         if (node instanceof Map<?, ?> fields) {
             fields.forEach((key, value) -> {
@@ -245,7 +245,7 @@ class PrometheusFilesIT {
         return (List<Object>) Objects.requireNonNull(node);
     }
 
-    /** Without promtool the test is skipped, but in CI it fails. */
+    /** Runs promtool. If it is not installed, the test is skipped locally and fails in CI. */
     private static void promtool(String... arguments) {
         boolean installed = Stream.of(System.getenv("PATH").split(":", -1))
                 .anyMatch(pathEntry -> Files.isExecutable(Path.of(pathEntry, "promtool")));

@@ -54,7 +54,7 @@ class DiskSpaceReportsIT {
                 RawStubs stubs = new RawStubs(cluster.member(0).clientUrl())) {
             EtcdConnection member = connections.to(cluster.member(0));
             ClusterView view = Await.until(
-                    "it responds",
+                    "the member responds",
                     TIMEOUT,
                     observer::observe,
                     candidate -> !candidate.statusByMember().isEmpty());

@@ -19,7 +19,7 @@ class EtcdMetricsTest {
 
     private static final double TOLERANCE = 1e-12;
 
-    /** 90 observations up to 1 ms, 8 up to 2 ms, 1 up to 4 ms, and one beyond. */
+    /** 90 observations up to 1 ms, 8 up to 2 ms, 1 up to 4 ms, and 1 above. */
     private static final Histogram LATENCIES = histogram(90, 98, 99, 100);
 
     private static final String PAGE = """
@@ -57,7 +57,7 @@ class EtcdMetricsTest {
                 EtcdMetrics.parse(PAGE, 5));
     }
 
-    /** As if etcd had ended while it was answering: half a number would be a wrong one. */
+    /** etcd may exit in the middle of a response, and a truncated number must not be parsed. */
     @ParameterizedTest
     @ValueSource(strings = {"_count 6", "_sum 5e", "+06\netcd_server", "_total 1\n", "\netcd_server_proposals"})
     void parse_truncatedPage_throws(String cutPoint) {

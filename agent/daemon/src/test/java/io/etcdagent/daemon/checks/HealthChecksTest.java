@@ -31,7 +31,7 @@ class HealthChecksTest {
     private static final CheckState CRITICAL = CheckState.CRITICAL;
     private static final CheckState UNKNOWN = CheckState.UNKNOWN;
 
-    /** The expected result of one check on a node. The text must be in what the check found, or in its remedy. */
+    /** The expected state of one check, and a substring of its message or remedy. */
     record Case(Check check, NodeFixture node, CheckState state, String text) {
         @Override
         public String toString() {
@@ -56,7 +56,7 @@ class HealthChecksTest {
         return Stream.of(
                 of(Check.DISK_FREE, node().disk(10_000 * MIB, 900 * MIB), WARNING, "(9%, threshold 10%)"),
                 of(Check.DISK_FREE, node().disk(10_000 * MIB, 1000 * MIB), OK, "(10%, "),
-                // Less than two segments are left, although that is a larger share than on the other disk.
+                // Less than two WAL segments are free, although the percentage is higher than on the other disk.
                 of(
                         Check.DISK_FREE,
                         node().disk(200 * MIB, 127 * MIB).disk(10_000 * MIB, 900 * MIB),
@@ -82,7 +82,7 @@ class HealthChecksTest {
                         node().backend(1, 1950 * MIB, 1600 * MIB),
                         CRITICAL,
                         "etcd-agentctl defragment --cluster"),
-                // Only another member's backend is nearly full.
+                // Only a remote member's database is nearly full.
                 of(Check.QUOTA_USE, node().backend(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
                 of(Check.QUOTA_USE, node().quota(-1), OK, "This member has no quota."),
                 of(Check.QUOTA_USE, node().withoutMetrics(), UNKNOWN, "timed out"));
@@ -104,7 +104,7 @@ class HealthChecksTest {
                 of(Check.COMMIT_LATENCY, node().fsyncs(900, 100), OK, "p99 is 2 ms"),
                 of(Check.LEADER_CHANGES, node().leaderChanges(5, 8), OK, "3 leader changes"),
                 of(Check.LEADER_CHANGES, node().leaderChanges(5, 9), WARNING, "4 leader changes in the last 60 min"),
-                // The first leader is not a change.
+                // The first election is not a leader change.
                 of(Check.LEADER_CHANGES, node().leaderChanges(0, 4), OK, "3 leader changes"));
     }
 
@@ -116,7 +116,7 @@ class HealthChecksTest {
         return Stream.of(
                 expiry(node(), OK, "No certificate"),
                 expiry(
-                        node().certificate("peer.pem", ofDays(6)).certificate("own.pem", ofDays(900)),
+                        node().certificate("peer.pem", ofDays(6)).certificate("client.pem", ofDays(900)),
                         WARNING,
                         "/pki/peer.pem expires at 2026-11-29T06:00:00Z"),
                 expiry(node().certificate("peer.pem", ofHours(23)), CRITICAL, "Renew the certificate"),
@@ -125,12 +125,12 @@ class HealthChecksTest {
                         node().authorities("ca.pem", ofDays(900), ofDays(30)),
                         OK,
                         "Earliest expiry of 2 certificates: /pki/ca.pem (CN=1) expires at"),
-                // An expired authority next to a valid one.
+                // An expired CA alongside a valid one.
                 expiry(
                         node().authorities("ca.pem", ofDays(-3), ofDays(900)),
                         WARNING,
                         "/pki/ca.pem (CN=0) expired at 2026-11-20T06:00:00Z."),
-                // The last authority expires within a day.
+                // The last CA expires within a day.
                 expiry(
                         node().authorities("ca.pem", ofDays(-3), ofHours(23)),
                         CRITICAL,
@@ -144,7 +144,7 @@ class HealthChecksTest {
                         CRITICAL,
                         "/pki/peer.pem (CN=0) expired at"),
                 expiry(
-                        node().certificate("own.pem", ofDays(8)).unreadableCertificate("peer.pem"),
+                        node().certificate("client.pem", ofDays(8)).unreadableCertificate("peer.pem"),
                         UNKNOWN,
                         "/pki/peer.pem is gone"));
     }
@@ -158,11 +158,11 @@ class HealthChecksTest {
                         "75% on m2 (8000000000000002): 300.0 MiB of 400.0 MiB"),
                 of(Check.FRAGMENTATION, node().backend(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
                 of(Check.FRAGMENTATION, node().backend(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
-                // As 3.3 reports it.
+                // etcd 3.3 reports a size in use of 0.
                 of(Check.FRAGMENTATION, node().backend(2, 400 * MIB, 0), OK, "No member reports"),
                 of(Check.RAFT_LAG, node().applied(2, 5000, 4000), OK, "1000 entries"),
                 of(Check.RAFT_LAG, node().applied(2, 5000, 3999), WARNING, "1001 entries, on m2 (8000000000000002)"),
-                // This check leaves learners out.
+                // Learners are excluded.
                 of(Check.RAFT_LAG, node().learner(4).applied(4, 5000, 10), OK, "0 entries"));
     }
 
@@ -202,7 +202,6 @@ class HealthChecksTest {
         assertEquals(List.of(), HealthChecks.imminentFailures(views));
     }
 
-    /** An old measurement says nothing, good or bad. */
     @ParameterizedTest
     @EnumSource(
             value = Check.class,

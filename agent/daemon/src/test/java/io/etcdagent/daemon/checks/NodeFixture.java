@@ -17,7 +17,7 @@ import java.util.Optional;
 import java.util.OptionalDouble;
 import java.util.OptionalLong;
 
-/** A node in a healthy cluster of three, except for what a test changes. */
+/** Builds the measurements of a node in a healthy three-member cluster. */
 final class NodeFixture {
 
     static final long MIB = 1L << 20;
@@ -46,7 +46,7 @@ final class NodeFixture {
         disk(1000 * MIB, 500 * MIB);
     }
 
-    /** The size of a member's backend, and how much of it is in use. */
+    /** Sets a member's database size and size in use. */
     NodeFixture backend(int number, long size, long inUse) {
         cluster.dbSize(number, size, inUse);
         return this;
@@ -57,7 +57,7 @@ final class NodeFixture {
         return this;
     }
 
-    /** All other members have applied everything that was committed. */
+    /** Sets the commit index of all members, and the applied index of one. */
     NodeFixture applied(int number, long committed, long applied) {
         cluster.committed(committed).applied(number, applied);
         return this;
@@ -73,7 +73,7 @@ final class NodeFixture {
         return this;
     }
 
-    /** A certificate and its intermediate authorities, and how long each is still valid. */
+    /** Adds a certificate chain, given the remaining validity of each certificate. */
     NodeFixture certificate(String name, Duration... validities) {
         return file(name, false, validities);
     }
@@ -98,19 +98,19 @@ final class NodeFixture {
         return this;
     }
 
-    /** How many in the last five minutes took 2 ms, and how many 200 ms. */
+    /** Sets the number of 2 ms and 200 ms fsyncs in the last five minutes. */
     NodeFixture fsyncs(long fast, long slow) {
         fsyncs = histogram(fast, slow);
         return this;
     }
 
-    /** How many in the last five minutes took 2 ms, and how many 200 ms. */
+    /** Sets the number of 2 ms and 200 ms commits in the last five minutes. */
     NodeFixture commits(long fast, long slow) {
         commits = histogram(fast, slow);
         return this;
     }
 
-    /** How many leader changes etcd had seen an hour ago, and now. */
+    /** Sets the leader change counter's value an hour ago and now. */
     NodeFixture leaderChanges(double before, double now) {
         leaderChangesBefore = before;
         leaderChangesNow = now;
@@ -138,7 +138,7 @@ final class NodeFixture {
         return this;
     }
 
-    /** The limit is 1024. */
+    /** Sets the number of open files, out of a limit of 1024. */
     NodeFixture openFiles(int count) {
         process = new ProcessStats(process.executable(), count, process.maxOpenFiles());
         return this;

@@ -31,7 +31,6 @@ import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Measures a real etcd, real files and a real process. */
 class NodeMonitorIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -70,11 +69,10 @@ class NodeMonitorIT {
             assertTrue(fsyncs.count() >= WRITES, fsyncs::toString);
             assertTrue(fsyncs.quantile(0.99) > 0, fsyncs::toString);
             assertFalse(latest.backendCommit().buckets().isEmpty());
-            assertEquals(OptionalLong.of(2L << 30), measurements.quota(), "etcd's own word goes before its settings");
+            assertEquals(OptionalLong.of(2L << 30), measurements.quota(), "the metric overrides the configured quota");
         }
     }
 
-    /** The quota then comes from the settings. */
     @Test
     void measure_allUrlsUnreachable_reportsEachUrl() {
         URI secondUrl = URI.create("http://127.0.0.1:2");
@@ -90,7 +88,7 @@ class NodeMonitorIT {
 
     @Test
     void measure_reportsFileSystemSpace() throws Exception {
-        Path missing = directory.resolve("gone");
+        Path missing = directory.resolve("missing");
 
         List<DiskSpace> disks = measureOnce(sources(List.of(), List.of(directory, missing), List.of()))
                 .disks();
@@ -109,7 +107,7 @@ class NodeMonitorIT {
         TestCertificates newCa = TestCertificates.create(directory.resolve("next"));
         Path bundle = Files.write(directory.resolve("bundle.pem"), Files.readAllBytes(oldCa.ca()));
         Files.write(bundle, Files.readAllBytes(newCa.ca()), StandardOpenOption.APPEND);
-        Path leaf = oldCa.issue("own", List.of("DNS:own")).certificate();
+        Path leaf = oldCa.issue("leaf", List.of("DNS:leaf")).certificate();
         Path missing = directory.resolve("none.pem");
 
         List<CertificateFile> files = measureOnce(sources(List.of(), List.of(), List.of(bundle, leaf, missing)))
@@ -120,14 +118,14 @@ class NodeMonitorIT {
                 files.get(0).certificates().stream()
                         .map(CertificateInfo::subject)
                         .toList());
-        assertEquals("CN=own", files.get(1).certificates().get(0).subject());
+        assertEquals("CN=leaf", files.get(1).certificates().get(0).subject());
         assertTrue(files.get(2).readError().isPresent());
     }
 
     @Test
     void sources_includeListenerCertificates() {
         Path ca = Path.of("/pki/ca.pem");
-        Path leaf = Path.of("/pki/own.pem");
+        Path leaf = Path.of("/pki/client.pem");
         Path listener = Path.of("/pki/listener.pem");
 
         Sources sources = Sources.of(
@@ -139,7 +137,7 @@ class NodeMonitorIT {
         assertEquals(new Sources(List.of(UNREACHABLE_URL), NO_QUOTA, List.of(), List.of(ca, leaf, listener)), sources);
     }
 
-    /** The upgrade of a package does the same: it puts another file in the place of the running program. */
+    /** Replaces the executable by a rename, as a package upgrade does. */
     @Test
     void measure_executableReplaced_reportsDeletedPath() throws Exception {
         Path executable = Files.copy(Path.of("/bin/sleep").toRealPath(), directory.resolve("etcd"));

@@ -26,7 +26,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** On real members, with the observer next to the first one. */
 @ExtendWith(DisruptibleClusterExtension.class)
 class ClusterProbeIT {
 
@@ -44,14 +43,11 @@ class ClusterProbeIT {
         assertEquals(Duration.ZERO, view.listAge());
         try (TestObserver observer = TestObserver.member(cluster.member(0), newStateDirectory())) {
             observer.awaitConfirmedView(TIMEOUT);
-            assertEquals(Duration.ZERO, observer.awaitConfirmedView(TIMEOUT).listAge(), "at the next look, too");
+            assertEquals(Duration.ZERO, observer.awaitConfirmedView(TIMEOUT).listAge(), "second probe");
         }
     }
 
-    /**
-     * What an agent sees at its first check. If an election or a stalled member disturbs that check, another agent
-     * tries.
-     */
+    /** Returns the first view of a new observer. Retries with another observer if an election or a stall interferes. */
     private static ClusterView awaitHealthyFirstProbe(Callable<TestObserver> observerFactory) {
         return Await.until(
                 "the cluster is healthy",
@@ -75,12 +71,15 @@ class ClusterProbeIT {
         try (TestObserver observer = TestObserver.member(cluster.leader(), stateDirectory)) {
             observer.awaitConfirmedView(TIMEOUT);
             Await.until(
-                    "a look with one call", TIMEOUT, () -> countRoutineCalls(observer, follower), calls -> calls == 1);
+                    "a routine probe makes one call",
+                    TIMEOUT,
+                    () -> countRoutineCalls(observer, follower),
+                    calls -> calls == 1);
 
             victim.kill();
 
             Await.until(
-                    "it is missed",
+                    "the member is reported as unreachable",
                     TIMEOUT,
                     () -> verdict(TestObserver.report(observer.probe().observeRoutine()), victim),
                     MemberVerdict.UNREACHABLE::equals);
@@ -93,10 +92,10 @@ class ClusterProbeIT {
         return member.metric("grpc_server_handled_total", "") - before;
     }
 
-    /** There are two things wrong while an election is held, or while another member stalls. */
+    /** Retries until there is exactly one reason, since an election or a stalled member briefly adds a second. */
     private static ClusterView awaitSingleReason(Callable<ClusterView> probe) {
         return Await.until(
-                "one thing is wrong",
+                "exactly one reason is reported",
                 TIMEOUT,
                 probe,
                 view -> TestObserver.report(view).cluster().reasons().size() == 1);
@@ -109,9 +108,9 @@ class ClusterProbeIT {
             cluster.member(1).kill();
             cluster.member(2).kill();
 
-            // A leader that has lost its followers may consider them connected for another moment.
+            // A leader may take a moment to notice that it has lost its followers.
             ClusterView view = Await.until(
-                    "no voter reads",
+                    "the cluster is unavailable",
                     TIMEOUT,
                     () -> observeWithinTimeout(observer),
                     candidate -> TestObserver.report(candidate).cluster().verdict() == Verdict.UNAVAILABLE);
@@ -195,7 +194,7 @@ class ClusterProbeIT {
         long startNanos = System.nanoTime();
         ClusterView view = observer.observe();
         Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
-        // On top of the time limit: what a loaded machine needs to run all threads.
+        // Allow for scheduling delays on a loaded machine.
         assertTrue(elapsed.compareTo(ClusterProbe.PROBE_TIMEOUT.plusSeconds(20)) < 0, "took " + elapsed);
         return view;
     }

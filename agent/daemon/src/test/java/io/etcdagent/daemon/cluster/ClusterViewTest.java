@@ -13,7 +13,7 @@ class ClusterViewTest {
 
     private static final URI LOCAL = Observations.endpoint(1);
 
-    /** A learner rejects what the lock and the record need. */
+    /** Learners reject the requests that the lock and the disruption record need. */
     @Test
     void endpointsOthersFirst_ordersByHealthAndOmitsLearners() {
         assertOrder(List.of(2, 3, 1), Observations.voter(1, 5), Observations.voter(2, 5), Observations.voter(3, 5));
@@ -42,7 +42,7 @@ class ClusterViewTest {
         assertEquals(List.of(LOCAL), Observations.clusterView(1).endpointsOthersFirst(LOCAL));
     }
 
-    /** A learner also answers without a quorum. */
+    /** A learner responds even without a quorum. */
     @Test
     void servingVoters_excludesLearners() {
         assertServing(

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** On real members of two clusters: the recorded cluster is kept, whichever member answers. */
+/** Verifies that the cached cluster is kept when a member of another cluster takes over the local endpoint. */
 @ExtendWith(DisruptibleClusterExtension.class)
 class ForeignClusterIT {
 
@@ -40,7 +40,7 @@ class ForeignClusterIT {
             local.stop();
             try (UnrelatedCluster impostor = UnrelatedCluster.startAtAddressOf(local, otherDirectory)) {
                 ClusterView view = Await.until(
-                        "the others have a leader and the stranger answers",
+                        "the mismatch is detected and the other members have a quorum",
                         TIMEOUT,
                         observer::observe,
                         candidate -> !candidate.isListStale()

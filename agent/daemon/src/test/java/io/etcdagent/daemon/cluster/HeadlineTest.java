@@ -23,7 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** The worst finding comes first, whatever else is wrong. */
+/** Verifies that the most severe finding is reported first. */
 class HeadlineTest {
 
     private static final ClusterId OTHER = new ClusterId(0xbad);

@@ -40,7 +40,6 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** On a cluster with one member. */
 class HealthMonitorIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -98,7 +97,7 @@ class HealthMonitorIT {
         }
     }
 
-    /** Its result could be older than the request. */
+    /** The result of a check in progress could predate the request. */
     @Test
     void refresh_checkInProgress_waitsForNextCheck() throws Exception {
         Semaphore started = new Semaphore(0);
@@ -110,8 +109,8 @@ class HealthMonitorIT {
             assertTrue(proceed.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
             return new UnitState(
                     ActiveState.ACTIVE,
-                    "look " + checkNumber,
-                    Optional.of("run"),
+                    "check " + checkNumber,
+                    Optional.of("invocation-1"),
                     Optional.empty(),
                     0,
                     "success",
@@ -129,12 +128,12 @@ class HealthMonitorIT {
                 return monitor.refresh(TIMEOUT);
             });
             Await.until(
-                    "it waits",
+                    "the caller is waiting",
                     TIMEOUT,
                     () -> waiter.get() != null && waiter.get().getState() == Thread.State.TIMED_WAITING);
             proceed.release(2);
 
-            assertEquals("look 2", result.get().unit().orElseThrow().subState());
+            assertEquals("check 2", result.get().unit().orElseThrow().subState());
         } finally {
             executor.shutdownNow();
         }
@@ -177,7 +176,7 @@ class HealthMonitorIT {
 
     @Test
     void refresh_unitUnreadable_stillReportsCluster() throws Exception {
-        // A fake, because only a broken systemd fails like this.
+        // Use a fake, because a real unit fails like this only if systemd is broken.
         EtcdUnit unreadableUnit = new FakeUnit(() -> {
             throw new UnitException("systemctl did not answer within 5 s");
         });
@@ -203,10 +202,9 @@ class HealthMonitorIT {
     @Test
     void refresh_internalError_throwsAndKeepsChecking() throws Exception {
         AtomicBoolean broken = new AtomicBoolean(true);
-        // A fake, because a defect that we knew how to provoke would be fixed.
         EtcdUnit failingUnit = new FakeUnit(() -> {
             if (broken.get()) {
-                throw new IllegalStateException("a defect");
+                throw new IllegalStateException("injected failure");
             }
             return unitState(cluster.member(0));
         });
@@ -227,12 +225,15 @@ class HealthMonitorIT {
         EtcdProcess member = cluster.member(0);
         member.pause();
         try (TestObserver observer = TestObserver.member(member, stateDirectory)) {
-            // Agents of other tests run in this process too.
+            // Agents from other tests may be running in this JVM.
             Set<Thread> existingThreads = Thread.getAllStackTraces().keySet();
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
             monitor.start();
             Thread thread = Await.until(
-                            "the thread runs", TIMEOUT, () -> healthThread(existingThreads), Optional::isPresent)
+                            "the monitor thread is running",
+                            TIMEOUT,
+                            () -> healthThread(existingThreads),
+                            Optional::isPresent)
                     .orElseThrow();
 
             monitor.close();
@@ -244,7 +245,7 @@ class HealthMonitorIT {
         }
     }
 
-    /** Each call runs another program, which is too much for a state that hardly ever changes. */
+    /** Each query forks systemctl, which is too expensive for a state that rarely changes. */
     @Test
     void refreshForDisplay_processAlive_doesNotQueryUnit() throws Exception {
         AtomicInteger queryCount = new AtomicInteger();
@@ -295,7 +296,7 @@ class HealthMonitorIT {
         return unit(new AtomicInteger());
     }
 
-    /** @param queryCount counts how often the unit is asked for its state */
+    /** Returns a unit that counts the queries for its state. */
     private static EtcdUnit unit(AtomicInteger queryCount) {
         return new FakeUnit(() -> {
             queryCount.incrementAndGet();
@@ -308,7 +309,7 @@ class HealthMonitorIT {
                 ? new UnitState(
                         ActiveState.ACTIVE,
                         "running",
-                        Optional.of("run"),
+                        Optional.of("invocation-1"),
                         Optional.empty(),
                         member.pid(),
                         "success",

@@ -42,7 +42,7 @@ class HealthReporterTest {
 
     private final HealthReporter reporter = new HealthReporter(NODE, Duration.ofSeconds(30));
 
-    /** The expected verdicts on cluster and node, and one of the reasons. */
+    /** A cluster state, its expected verdicts, and one expected reason. */
     record Case(ClusterFixture sample, Verdict cluster, Verdict node, String reason) {
         @Override
         public String toString() {
@@ -71,11 +71,9 @@ class HealthReporterTest {
                 degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " is unreachable: refused."),
                 degraded(threeMembers().rolledBack(2), "etcd-agentctl recover"),
                 new Case(threeMembers().rolledBack(1), DEGRADED, UNAVAILABLE, M1 + " was rolled back"),
-                // Nobody knows which member has the last copy of those writes. This node still serves.
+                // Any member may hold the last copy of the lost writes. This node is still serving.
                 new Case(lostWrites, DEGRADED, DEGRADED, "The cluster has lost writes."),
-                new Case(lostWrites, DEGRADED, DEGRADED, "The cluster has lost writes."),
-                // One voter that serves reads proves a quorum, whatever this node can reach and its members have
-                // forgotten.
+                // A single voter that serves reads proves a quorum, even if others are unreachable or rolled back.
                 degraded(threeMembers().unreachable(2).unreachable(3), M2 + " is unreachable: refused."),
                 new Case(
                         threeMembers().rolledBack(2).unreachable(1).unreachable(3),
@@ -166,7 +164,7 @@ class HealthReporterTest {
                         MemberVerdict.HEALTHY),
                 verdicts(sample));
         assertEquals(
-                List.of(MemberVerdict.UNHEALTHY), verdicts(ClusterFixture.of(1).lostWrites("All is lost.")));
+                List.of(MemberVerdict.UNHEALTHY), verdicts(ClusterFixture.of(1).lostWrites("Writes were lost.")));
     }
 
     private List<MemberVerdict> verdicts(ClusterFixture sample) {
@@ -178,7 +176,7 @@ class HealthReporterTest {
     @Test
     void report_noMemberList_isUnavailableAndSuggestsUnitStatus() {
         HealthReport report = reporter.report(
-                HealthObservation.unknown(Instant.EPOCH, 0, "it has not looked"), RECENT, AdditionalReasons.NONE);
+                HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet"), RECENT, AdditionalReasons.NONE);
         assertEquals(UNAVAILABLE, report.cluster().verdict());
         assertTrue(report.cluster().reasons().get(0).contains("See: systemctl status etcd.service;"));
         assertEquals(UNAVAILABLE, report.node().verdict());
@@ -203,7 +201,7 @@ class HealthReporterTest {
                 reporter.report(withOldList, RECENT, AdditionalReasons.NONE)
                         .node()
                         .stale(),
-                "the checks are not stuck");
+                "the observation itself is recent");
         assertTrue(reporter.members(withOldList, RECENT).stale());
         assertEquals(91_000, reporter.members(withOldList, RECENT).ageMillis());
     }
@@ -237,19 +235,22 @@ class HealthReporterTest {
     @Test
     void report_additionalReasons_degradeButNeverImproveVerdicts() {
         AdditionalReasons additional =
-                new AdditionalReasons(Optional.of("m2 is kept down."), List.of("The disk is full."));
+                new AdditionalReasons(Optional.of("m2 is stopped for maintenance."), List.of("The disk is full."));
         HealthReport degraded = reporter.report(threeMembers().observation(), RECENT, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
-        assertEquals(List.of("m2 is kept down."), degraded.cluster().reasons());
+        assertEquals(
+                List.of("m2 is stopped for maintenance."), degraded.cluster().reasons());
         assertEquals(DEGRADED, degraded.node().verdict());
         assertEquals(List.of("The disk is full."), degraded.node().reasons());
 
-        HealthObservation unknown = HealthObservation.unknown(Instant.EPOCH, 0, "it has not looked");
+        HealthObservation unknown = HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet");
         for (HealthObservation observation : List.of(
                 threeMembers().readFails(1).unreachable(2).unreachable(3).observation(), unknown)) {
             HealthReport unavailable = reporter.report(observation, RECENT, additional);
             assertEquals(UNAVAILABLE, unavailable.cluster().verdict());
-            assertTrue(unavailable.cluster().reasons().contains("m2 is kept down."), unavailable.cluster()::toString);
+            assertTrue(
+                    unavailable.cluster().reasons().contains("m2 is stopped for maintenance."),
+                    unavailable.cluster()::toString);
             assertEquals(UNAVAILABLE, unavailable.node().verdict());
             assertTrue(unavailable.node().reasons().contains("The disk is full."), unavailable.node()::toString);
         }
@@ -269,7 +270,7 @@ class HealthReporterTest {
 
     @Test
     void report_externalChange_doesNotAffectVerdicts() {
-        ExternalChange change = new ExternalChange(ExternalChangeKind.RESTARTED, "now", "by hand");
+        ExternalChange change = new ExternalChange(ExternalChangeKind.RESTARTED, "now", "restarted manually");
         HealthObservation healthy = threeMembers().observation();
         HealthReport report = reporter.report(
                 new HealthObservation(

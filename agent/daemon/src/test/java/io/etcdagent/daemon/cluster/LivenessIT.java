@@ -27,7 +27,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Classifies members that return no status, with real sockets. */
+/** Tests the classification of unresponsive members, using real sockets. */
 @ExtendWith(SharedClusterExtension.class)
 class LivenessIT {
 

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What the second member answers, or another one in its place. */
+/** Tests how the probe queries a single member. */
 @ExtendWith(SharedClusterExtension.class)
 class MemberAnswersIT {
 
@@ -63,7 +63,6 @@ class MemberAnswersIT {
         assertEquals(Optional.empty(), response.status());
     }
 
-    /** Even if one of the URLs cannot be asked at all. */
     @Test
     void query_severalUrls_triesEachUntilMemberResponds() {
         URI socketUrl = URI.create("unix:///run/etcd.sock");
@@ -112,11 +111,11 @@ class MemberAnswersIT {
         return response.confirmedList().isPresent();
     }
 
-    /** Asks again until the machine is not too busy for the expected answer. */
+    /** Retries the query until the response matches, to tolerate timeouts on a loaded machine. */
     private ProbeResponse awaitResponse(
             Optional<ClusterId> expectedCluster, Predicate<ProbeResponse> expected, URI... endpoints) {
         return Await.until(
-                "that answer",
+                "the expected response",
                 TIMEOUT,
                 () -> observer.probe()
                         .query(

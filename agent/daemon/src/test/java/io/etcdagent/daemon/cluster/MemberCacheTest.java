@@ -26,7 +26,7 @@ class MemberCacheTest {
 
     private static final Instant NOON = Instant.parse("2026-11-23T12:00:00Z");
 
-    /** Both ids have their top bit set, which a signed reading would lose. */
+    /** The cluster ID and the first member ID have their top bit set, to catch signed parsing. */
     private static final MemberList LIST = new MemberList(
             new ClusterId(0xcdf8181182ce1a5fL),
             List.of(
@@ -78,7 +78,6 @@ class MemberCacheTest {
         assertEquals(Optional.of(LIST.clusterId()), open(NOON).clusterId());
     }
 
-    /** Its cluster was rebuilt. The old file stays for people who want to know the earlier state. */
     @Test
     void moveTo_differentCluster_replacesListAndKeepsOldFile() {
         MemberCache cache = open(NOON);
@@ -148,7 +147,7 @@ class MemberCacheTest {
 
     @Test
     void updateList_missingDirectory_keepsListInMemory() {
-        MemberCache cache = new MemberCache(directory.resolve("gone"), new FakeTime(() -> nanos, () -> NOON));
+        MemberCache cache = new MemberCache(directory.resolve("missing"), new FakeTime(() -> nanos, () -> NOON));
 
         cache.updateList(LIST);
 

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Replaces the certificates of running members, whose established connections keep working. */
+/** Replaces the certificates of running members while their established connections keep working. */
 class NewConnectionProbeIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -76,7 +76,7 @@ class NewConnectionProbeIT {
         }
     }
 
-    /** The rejection races with the end of the client's handshake, and one missed would let a restart through. */
+    /** The rejection races with the end of the client's handshake, and missing it once would let a restart proceed. */
     private void assertEveryProbeIsRejected(ClusterView view, TestCertificates ca) throws InterruptedException {
         Optional<ClientTls> tls = Optional.of(new ClientTls(files(ca), System::nanoTime));
         try (TestConnections connections = TestConnections.plain()) {
@@ -99,7 +99,7 @@ class NewConnectionProbeIT {
                 && List.copyOf(view.peerTlsFailures().values()).equals(List.of(failure));
     }
 
-    /** Observes over the established connections, and makes the new ones with a certificate of that CA. */
+    /** Observes over the established connections, and opens new ones with a certificate from the given CA. */
     private ClusterView await(TestObserver observer, TestCertificates ca, Predicate<ClusterView> expected) {
         TlsFiles files = files(ca);
         Optional<ClientTls> tls = Optional.of(new ClientTls(files, System::nanoTime));

@@ -23,16 +23,15 @@ import java.util.Optional;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
-/** A node whose cluster has no quorum, while another cluster is served at the URL of m2. */
 class OtherClustersTest {
 
     private static final URI M2_URL =
             ClusterFixture.member(2, "m2", false).clientUrls().get(0);
 
-    /** The clusters to which the node was moved. */
+    /** The clusters that the agent switched to. */
     private final List<MemberList> joined = new ArrayList<>();
 
-    /** @param name the name of the other cluster's member at m2 */
+    /** Simulates a cluster without a quorum, while another cluster with the given member name is live at m2's URL. */
     private OtherClusters withOtherClusterAtM2(String name) {
         MemberList other = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(2, name, false)));
         EtcdConnections connections = new EtcdConnections() {
@@ -77,7 +76,7 @@ class OtherClustersTest {
 
     @Test
     void followRebuiltCluster_unrelatedCluster_doesNotMove() {
-        withOtherClusterAtM2("of-another-cluster").followRebuiltCluster();
+        withOtherClusterAtM2("unrelated").followRebuiltCluster();
 
         assertEquals(List.of(), joined);
     }
@@ -141,7 +140,7 @@ class OtherClustersTest {
                 withMemberLists(sample, url -> stray).annotate(sample.cluster()).isSplit());
     }
 
-    /** Every endpoint has a quorum, and returns the given list. */
+    /** Simulates endpoints that all have a quorum and return the given member lists. */
     private OtherClusters withMemberLists(ClusterFixture sample, Function<URI, MemberList> lists) {
         EtcdConnections connections = new EtcdConnections() {
             @Override

@@ -25,7 +25,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 
-/** Everything that an agent needs to detect rollbacks, next to a real member. It checks when the test says so. */
+/** A {@link RollbackDetector} for a real member, driven manually by the test. */
 final class RollbackDetectorFixture implements AutoCloseable {
 
     static final String KEY_PREFIX = "/test/high-water/";
@@ -67,7 +67,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
                 new FakeTime(() -> System.nanoTime() + clockOffset.toNanos()));
     }
 
-    /** Next to a member, but configured with the endpoint of another one. Its etcd may log nothing about its start. */
+    /** Creates a fixture that is configured with another member's endpoint, optionally without etcd's startup log. */
     static RollbackDetectorFixture misconfigured(
             EtcdProcess member,
             EtcdProcess endpointMember,
@@ -91,7 +91,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
         member.start();
     }
 
-    /** Everything that the member logs from now on belongs to another run. */
+    /** Attributes all further log output to a new invocation. */
     void beginInvocation() {
         try {
             logOffset = Files.size(member.logFile());
@@ -103,45 +103,36 @@ final class RollbackDetectorFixture implements AutoCloseable {
     DataLoss evaluate() throws InterruptedException {
         Optional<UnitState> unitState = Optional.of(unitState());
         detector.evaluate(new HealthObservation(observer.observe(), unitState, Optional.empty(), Instant.now()), etcd);
-        // The agent publishes some things only now and then. This makes it publish them at the next check.
+        // Skip past the publish interval, so that the next check publishes its mark.
         clockOffset = clockOffset.plusMinutes(2);
         return detector.losses();
     }
 
-    /** What a caller is told, without a round of the detector. */
+    /** Returns the losses that an on-demand check finds without a run of the detector's loop. */
     DataLoss recheck() throws InterruptedException {
         return detector.recheck(observer.observe()).dataLoss();
     }
 
-    /** How far its own member has certainly got. */
     Mark localMark() throws IOException, MalformedMessageException {
         PersistedState persisted = persistedState();
         return id().hex().equals(persisted.memberId()) ? persisted.localMark() : Mark.NONE;
     }
 
-    /** What it wrote down at its last check. */
     PersistedState persistedState() throws IOException, MalformedMessageException {
         return Messages.read(Files.readAllBytes(file), PersistedState.class);
     }
 
-    /** What raft logged at the start of the present run, if anything. */
+    /** Returns the state that raft logged at the start of the current invocation, if any. */
     Optional<RaftStart> raftStart() {
         return RaftStart.findLast(log());
     }
 
-    /** The state of the member's process. Its runs are distinguished by their pids. */
+    /** Returns a unit state that uses the PID as the invocation ID. */
     private UnitState unitState() {
         UnitState.ActiveState active =
                 member.isRunning() ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE;
         return new UnitState(
-                active,
-                "a process",
-                Optional.of("run " + member.pid()),
-                Optional.empty(),
-                member.pid(),
-                "success",
-                0,
-                0);
+                active, "running", Optional.of("pid" + member.pid()), Optional.empty(), member.pid(), "success", 0, 0);
     }
 
     private List<String> log() {

@@ -35,7 +35,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Members in term 7, seen by an agent next to the first one. etcd's keys cannot be reached. */
+/** Tests the detector of the first member with synthetic observations in term 7. etcd's keys are unreachable. */
 class RollbackDetectorTest {
 
     private static final Instant START_TIME = Instant.parse("2026-11-27T03:00:00Z");
@@ -71,10 +71,10 @@ class RollbackDetectorTest {
             assertTrue(message.contains("ended at term " + lastTerm + ", index " + lastIndex + " when"), message);
             assertTrue(RollbackDetector.remedy("m1").contains("etcd-agentctl recover"));
         }
-        assertEquals(losses, open().losses(), "after a restart of the agent, before it looks");
+        assertEquals(losses, open().losses(), "after an agent restart");
     }
 
-    /** An agent that starts next to a running etcd must not take its later writes for what it had before. */
+    /** An agent that starts while etcd is running must not compare later writes with the startup state. */
     @Test
     void evaluate_agentRestartedInSameInvocation_detectsNoRollback() {
         logStartup("A", 7, 10);
@@ -86,7 +86,7 @@ class RollbackDetectorTest {
         assertEquals(DataLoss.NONE, restarted.losses());
     }
 
-    /** The run could have ended between the check of the unit and the answer of the member. */
+    /** The invocation may have ended between the unit query and the member's response. */
     @Test
     void evaluate_invocationChanged_discardsObservation() {
         RollbackDetector detector = open();
@@ -99,7 +99,7 @@ class RollbackDetectorTest {
         assertEquals(Map.of(), detector.marks());
     }
 
-    /** The entries may be in memory only. */
+    /** The entries may not have been synced yet. */
     @Test
     void evaluate_linearizableReadFails_recordsNoMark() {
         RollbackDetector detector = open();
@@ -117,7 +117,7 @@ class RollbackDetectorTest {
         advanceTo(detector, "A", 100);
         logStartup("B", 7, 50);
         advanceTo(detector, "B", 200);
-        assertEquals(Set.of(LOCAL_ID), detector.losses().members().keySet(), "it has caught up");
+        assertEquals(Set.of(LOCAL_ID), detector.losses().members().keySet(), "after catching up");
 
         ClusterView withoutMember = Observations.clusterView(2, Observations.voter(2, 300), Observations.voter(3, 300));
         evaluate(
@@ -125,7 +125,7 @@ class RollbackDetectorTest {
                 "B",
                 withClusterAndAge(
                         withoutMember, withoutMember.members().orElseThrow().clusterId(), Duration.ofSeconds(1)));
-        assertEquals(Set.of(LOCAL_ID), detector.losses().members().keySet(), "no quorum stands behind that list");
+        assertEquals(Set.of(LOCAL_ID), detector.losses().members().keySet(), "with an unconfirmed member list");
 
         evaluate(detector, "B", withoutMember);
         assertEquals(DataLoss.NONE, detector.losses());
@@ -143,7 +143,7 @@ class RollbackDetectorTest {
         assertEquals(Set.of(Observations.id(2)), detector.marks().keySet());
     }
 
-    /** As after a backup was restored: what was seen of the old cluster means nothing in the new one. */
+    /** After a backup is restored, the marks of the old cluster are irrelevant. */
     @Test
     void evaluate_differentCluster_resetsStateAndMovesFileAside() throws IOException {
         RollbackDetector detector = open();
@@ -159,7 +159,7 @@ class RollbackDetectorTest {
         assertTrue(Files.readString(directory.resolve(movedFile)).contains("\"index\":100"));
     }
 
-    /** An agent that is killed, or whose disk hangs when it ends, has already written down everything that it saw. */
+    /** The mark must survive if the agent is killed or its disk hangs at shutdown. */
     @Test
     void evaluate_persistsMarkAfterEachCheck() {
         RollbackDetector detector = open();
@@ -170,7 +170,7 @@ class RollbackDetectorTest {
         assertEquals(200, Objects.requireNonNull(open().marks().get(LOCAL_ID)).index());
     }
 
-    /** Each reading runs another program, and a member may be down for weeks. */
+    /** Each read forks journalctl, and a member may be down for weeks. */
     @Test
     void evaluate_finishedInvocation_stopsReadingLog() {
         RollbackDetector detector = open();
@@ -182,7 +182,7 @@ class RollbackDetectorTest {
         assertEquals(2, logReadCount);
     }
 
-    /** The agent tries to write it again at each check. */
+    /** The write is retried on every check. */
     @Test
     void evaluate_unwritableFile_logsOnce() throws IOException {
         Files.createDirectory(directory.resolve("high-water.json.new"));
@@ -195,7 +195,7 @@ class RollbackDetectorTest {
         }
     }
 
-    /** Programs that read the file before etcd starts have no agent to ask. */
+    /** External tools read this file before etcd starts. */
     @Test
     void stateFile_matchesDocumentedFormat() throws IOException {
         advanceTo(open(), "A", 100);
@@ -208,7 +208,9 @@ class RollbackDetectorTest {
         assertTrue(json.contains("\"localMark\":{\"term\":7,\"index\":100,\"observedAt\":\"2026-11-27T03:00:0"), json);
     }
 
-    /** As printed by etcd 3.5.16 and 3.6, 3.4.23 with zap, 3.4.23 and 3.3.25 by default, and these under systemd. */
+    /**
+     * Samples from etcd 3.5.16 and 3.6, 3.4.23 with zap, 3.4.23 and 3.3.25 by default, and the latter under systemd.
+     */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -232,7 +234,7 @@ class RollbackDetectorTest {
                         startupLine(LOCAL_ID, 4, 4).replace("lastindex: 4", "lastindex: 99999999999999999999"))));
     }
 
-    /** The member has certainly reached this index in that run. */
+    /** Advances the local mark to the given index, which takes two observations. */
     private void advanceTo(RollbackDetector detector, String invocationId, long index) {
         logs.putIfAbsent(invocationId, startupLine(LOCAL_ID, 0, 0));
         evaluate(detector, invocationId, Observations.voter(1, index));
@@ -272,7 +274,7 @@ class RollbackDetectorTest {
                 directory,
                 new FakeUnit(
                         () -> {
-                            throw new AssertionError("the check tells the state");
+                            throw new AssertionError("unexpected query of the unit state");
                         },
                         invocationId -> {
                             logReadCount++;

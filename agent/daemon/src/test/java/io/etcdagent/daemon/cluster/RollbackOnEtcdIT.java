@@ -30,7 +30,6 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** On the members of a real cluster. */
 @Timeout(value = 20, unit = TimeUnit.MINUTES)
 @ExtendWith(DisruptibleClusterExtension.class)
 class RollbackOnEtcdIT {
@@ -70,7 +69,7 @@ class RollbackOnEtcdIT {
         assertNoRollbackAfterCrashes(cluster, 24);
     }
 
-    /** Kills one member after the other, with an agent next to it, and now and then all at once. */
+    /** Kills one member and its agent per round, and all of them every third round. */
     private void assertNoRollbackAfterCrashes(LocalCluster cluster, int rounds) throws Exception {
         createNodes(cluster);
         try (Workload writers = Workload.start(cluster.endpoints(), 4)) {
@@ -90,17 +89,17 @@ class RollbackOnEtcdIT {
                 }
                 for (int victim : victims) {
                     awaitMarkCurrent(nodes.get(victim));
-                    assertFalse(nodes.get(victim).raftStart().isEmpty(), "nothing was compared");
+                    assertFalse(nodes.get(victim).raftStart().isEmpty(), "startup line not found");
                 }
                 for (RollbackDetectorFixture node : nodes) {
                     assertEquals(DataLoss.NONE, node.evaluate());
                 }
             }
-            assertFalse(writers.acknowledged() < rounds, "there was no load");
+            assertFalse(writers.acknowledged() < rounds, "too few acknowledged writes");
         }
     }
 
-    /** The agent's own files were restored together with the member's disk. Only the record in etcd is up to date. */
+    /** The agent's files are restored along with the member's disk, so only the record in etcd is current. */
     @Test
     void evaluate_hostRestoredWithAgentState_allAgentsReportRollback() throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(3)) {
@@ -115,19 +114,22 @@ class RollbackOnEtcdIT {
             victim.start();
             write(cluster.member(1));
             awaitMarkCurrent(victim);
-            // At its next check, each agent writes what it has seen.
+            // Let each agent publish its mark.
             for (RollbackDetectorFixture node : nodes) {
                 node.evaluate();
             }
             victim.member().kill();
             disk.restore();
-            // A leader that remembers what the member had acknowledged would make it panic.
+            // Restart the others, because a leader that remembers the member's progress would make it panic.
             for (RollbackDetectorFixture otherNode : List.of(nodes.get(0), nodes.get(2))) {
                 otherNode.member().kill();
             }
             nodes.get(0).start();
             nodes.get(2).start();
-            Await.until("the others serve", TIMEOUT, () -> nodes.get(0).member().isHealthy());
+            Await.until(
+                    "the other members are healthy",
+                    TIMEOUT,
+                    () -> nodes.get(0).member().isHealthy());
             RollbackDetectorFixture restored = createNode(victim.member(), cluster, "restored");
             nodes.set(1, restored);
             victim.close();
@@ -136,11 +138,11 @@ class RollbackOnEtcdIT {
 
             for (RollbackDetectorFixture node : nodes) {
                 DataLoss reported = Await.until(
-                        "it is told",
+                        "the loss is reported",
                         TIMEOUT,
                         node::evaluate,
                         loss -> loss.members().containsKey(id));
-                assertEquals(Optional.empty(), reported.cluster(), "the others have it all");
+                assertEquals(Optional.empty(), reported.cluster(), "the cluster has lost no writes");
                 assertEquals(1, reported.members().size(), reported.toString());
             }
         }
@@ -154,7 +156,7 @@ class RollbackOnEtcdIT {
             RollbackDetectorFixture observerNode = nodes.get(2);
             DataDirectorySnapshot disk =
                     new DataDirectorySnapshot(victim.member().dataDirectory());
-            // The agent must know which members to ask while its own is down.
+            // Cache the member list before the local member goes down.
             observerNode.evaluate();
             observerNode.member().kill();
             victim.member().kill();
@@ -162,7 +164,7 @@ class RollbackOnEtcdIT {
             victim.start();
             write(cluster.member(1));
             long committed = connections.to(victim.member()).status(TIMEOUT).raftIndex();
-            Await.until("that was seen", TIMEOUT, () -> {
+            Await.until("the cluster mark has advanced", TIMEOUT, () -> {
                 assertEquals(DataLoss.NONE, observerNode.evaluate());
                 return observerNode.persistedState().clusterMark().index() >= committed;
             });
@@ -173,13 +175,13 @@ class RollbackOnEtcdIT {
             observerNode.start();
 
             Await.until(
-                    "a check on demand finds it by itself",
+                    "an on-demand check detects the loss",
                     TIMEOUT,
                     observerNode::recheck,
                     loss -> loss.cluster().isPresent());
             for (RollbackDetectorFixture node : List.of(observerNode, victim)) {
                 DataLoss loss = Await.until(
-                        "it is told",
+                        "the loss is reported",
                         TIMEOUT,
                         node::evaluate,
                         reported -> reported.cluster().isPresent());
@@ -204,22 +206,22 @@ class RollbackOnEtcdIT {
                         true,
                         cluster.endpoints(),
                         connections,
-                        createDirectory("misled"));
+                        createDirectory("misconfigured"));
                 RollbackDetectorFixture withoutLog = RollbackDetectorFixture.misconfigured(
                         localMember,
                         remoteNode.member(),
                         false,
                         cluster.endpoints(),
                         connections,
-                        createDirectory("silent"))) {
+                        createDirectory("without-log"))) {
             write(cluster.member(1));
-            // A wrong mark would be written at the second check, or at the third if the log is silent.
+            // A wrong mark would be written on the second check, or on the third if there is no log.
             for (int round = 0; round < 4; round++) {
                 misconfigured.evaluate();
                 withoutLog.evaluate();
                 assertEquals(DataLoss.NONE, remoteNode.evaluate());
             }
-            assertTrue(misconfigured.localMark().index() > 0, "it follows the member beside it, as raft names it");
+            assertTrue(misconfigured.localMark().index() > 0, "tracks the member named in raft's log");
             assertNull(withoutLog.persistedState().memberId());
         }
     }
@@ -241,15 +243,15 @@ class RollbackOnEtcdIT {
         }
     }
 
-    /** Waits until the agent has seen the member at least at its present index. */
+    /** Waits until the agent's mark has reached the member's current index. */
     private void awaitMarkCurrent(RollbackDetectorFixture node) {
-        Await.until("its process serves", TIMEOUT, () -> node.member().isHealthy());
+        Await.until("the member is healthy", TIMEOUT, () -> node.member().isHealthy());
         Mark currentMark = Await.until(
-                "it tells its index",
+                "the member reports its index",
                 TIMEOUT,
                 () -> new Mark(0, connections.to(node.member()).status(TIMEOUT).raftIndex(), ""),
                 mark -> mark.index() > 0);
-        Await.until("it was seen", TIMEOUT, () -> {
+        Await.until("the mark is current", TIMEOUT, () -> {
             node.evaluate();
             return !node.localMark().isMissingEntriesOf(currentMark);
         });

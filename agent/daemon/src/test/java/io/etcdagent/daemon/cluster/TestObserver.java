@@ -18,7 +18,7 @@ import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 
-/** An observer next to one member of a test cluster, with everything that it needs. */
+/** A self-contained {@link ClusterProbe} for one member of a test cluster. */
 public final class TestObserver implements AutoCloseable {
 
     private final EtcdConnections connections;
@@ -41,7 +41,7 @@ public final class TestObserver implements AutoCloseable {
         return new TestObserver(TestConnections.plain(), member, stateDirectory);
     }
 
-    /** An observer that uses these connections, and closes them. */
+    /** Creates an observer that takes ownership of the connections. */
     public static TestObserver member(EtcdProcess member, EtcdConnections connections, Path stateDirectory) {
         return new TestObserver(connections, member, stateDirectory);
     }
@@ -54,16 +54,16 @@ public final class TestObserver implements AutoCloseable {
         return probe.observe();
     }
 
-    /** A check that no election and no stalled member has disturbed. */
+    /** Probes until the member list is confirmed and the local member is known. */
     ClusterView awaitConfirmedView(Duration timeout) {
         return Await.until(
-                "the cluster is seen whole",
+                "the member list is confirmed",
                 timeout,
                 this::observe,
                 view -> !view.isListStale() && view.localId().isPresent());
     }
 
-    /** The health report for an observation, with a unit whose state is unknown. */
+    /** Returns the health report for the view, with an unknown unit state. */
     static HealthReport report(ClusterView view) {
         return new HealthReporter(
                         new NodeIdentity(
@@ -75,7 +75,7 @@ public final class TestObserver implements AutoCloseable {
                         Duration.ofSeconds(30))
                 .report(
                         new HealthObservation(
-                                view, Optional.empty(), Optional.of(new UnitException("not asked")), Instant.EPOCH),
+                                view, Optional.empty(), Optional.of(new UnitException("not queried")), Instant.EPOCH),
                         Duration.ZERO,
                         AdditionalReasons.NONE);
     }

@@ -89,7 +89,7 @@ class UnitHistoryTest {
         assertEquals(ExternalChangeKind.STOPPED, stop.kind());
         assertEquals(Optional.of(stop), restarted.externalChange());
         restarted.update(active("C"));
-        assertEquals(ExternalChangeKind.RESTARTED, kind(restarted), "only the first run is its own");
+        assertEquals(ExternalChangeKind.RESTARTED, kind(restarted), "only the first start is the agent's");
     }
 
     @Test
@@ -108,7 +108,7 @@ class UnitHistoryTest {
         before.update(active("B"));
 
         UnitHistory history = open();
-        assertEquals(ExternalChangeKind.RESTARTED, kind(history), "before its first look too");
+        assertEquals(ExternalChangeKind.RESTARTED, kind(history), "before the first update");
         now = NOON.plus(Duration.ofHours(24)).minusSeconds(1);
         history.update(active("B"));
         assertTrue(history.externalChange().isPresent());
@@ -140,7 +140,7 @@ class UnitHistoryTest {
         lastOperation = Optional.of(new LastOperation(
                 "op-1", OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, Optional.of("A")));
         history.update(active("B"));
-        assertEquals(ExternalChangeKind.STOPPED, kind(history), "the run after the one that we were to stop is ours");
+        assertEquals(ExternalChangeKind.STOPPED, kind(history), "the new invocation belongs to the restart");
     }
 
     @Test

@@ -52,75 +52,74 @@ class UnitRunTest {
         LastOperation verifying = operation(OperationKind.DEFRAGMENT, RUNNING, Phase.VERIFY, null);
         LastOperation defragmented = operation(OperationKind.DEFRAGMENT, SUCCEEDED, Phase.CLEANUP, "A");
         return Stream.of(
-                withoutOperation("nothing happened", A_RUNNING, A_RUNNING, null),
-                withoutOperation("it is still down", A_STOPPED, A_STOPPED, null),
-                withoutOperation("it never ran", NEVER_RAN, NEVER_RAN, null),
-                withoutOperation("stopped by hand", A_RUNNING, A_STOPPED, STOPPED),
-                withoutOperation("restarted by hand", A_RUNNING, B_RUNNING, RESTARTED),
-                withoutOperation("started by hand", A_STOPPED, B_RUNNING, RESTARTED),
-                withoutOperation("started by hand for the first time", NEVER_RAN, B_RUNNING, RESTARTED),
-                withoutOperation("restarted and stopped between two looks", A_RUNNING, B_STOPPED, STOPPED),
-                withoutOperation("started and stopped between two looks", A_STOPPED, B_STOPPED, STOPPED),
-                withoutOperation("the machine was booted", A_RUNNING, invocation("boot 2", "B", true), REBOOTED),
-                withoutOperation("booted, and etcd is down", A_RUNNING, invocation("boot 2", null, false), REBOOTED),
-                withoutOperation("booted with etcd down before", A_STOPPED, invocation("boot 2", "B", true), REBOOTED),
+                withoutOperation("no change", A_RUNNING, A_RUNNING, null),
+                withoutOperation("still down", A_STOPPED, A_STOPPED, null),
+                withoutOperation("never started", NEVER_RAN, NEVER_RAN, null),
+                withoutOperation("manual stop", A_RUNNING, A_STOPPED, STOPPED),
+                withoutOperation("manual restart", A_RUNNING, B_RUNNING, RESTARTED),
+                withoutOperation("manual start", A_STOPPED, B_RUNNING, RESTARTED),
+                withoutOperation("first manual start", NEVER_RAN, B_RUNNING, RESTARTED),
+                withoutOperation("restart and stop between checks", A_RUNNING, B_STOPPED, STOPPED),
+                withoutOperation("start and stop between checks", A_STOPPED, B_STOPPED, STOPPED),
+                withoutOperation("reboot", A_RUNNING, invocation("boot 2", "B", true), REBOOTED),
                 withoutOperation(
-                        "booted with etcd down before and after", A_STOPPED, invocation("boot 2", null, false), null),
-                withOperation("our stop, seen before the start", atStop, A_RUNNING, A_STOPPED, null),
-                withOperation("our restart, seen after the start", restarted, A_RUNNING, B_RUNNING, null),
-                withOperation("the start of our restart", restarted, A_STOPPED, B_RUNNING, null),
-                withOperation("our stop for good", stopped, A_RUNNING, A_STOPPED, null),
-                withOperation("started by hand after our stop for good", stopped, A_STOPPED, B_RUNNING, RESTARTED),
+                        "reboot, etcd down afterwards", A_RUNNING, invocation("boot 2", null, false), REBOOTED),
+                withoutOperation("reboot, etcd down before", A_STOPPED, invocation("boot 2", "B", true), REBOOTED),
+                withoutOperation(
+                        "reboot, etcd down before and afterwards", A_STOPPED, invocation("boot 2", null, false), null),
+                withOperation("agent restart, observed after the stop", atStop, A_RUNNING, A_STOPPED, null),
+                withOperation("agent restart, observed after the start", restarted, A_RUNNING, B_RUNNING, null),
                 withOperation(
-                        "stopped by hand after it was started by hand meanwhile",
-                        stopped,
+                        "agent restart, observed after both steps separately", restarted, A_STOPPED, B_RUNNING, null),
+                withOperation("maintenance stop", stopped, A_RUNNING, A_STOPPED, null),
+                withOperation("manual start during maintenance", stopped, A_STOPPED, B_RUNNING, RESTARTED),
+                withOperation("manual start and stop during maintenance", stopped, B_RUNNING, B_STOPPED, STOPPED),
+                withOperation("start after a failed maintenance stop", failedStop, A_STOPPED, B_RUNNING, null),
+                withOperation(
+                        "manual restart after agent restart",
+                        restarted,
                         B_RUNNING,
-                        B_STOPPED,
-                        STOPPED),
-                withOperation("started again after our stop for good", failedStop, A_STOPPED, B_RUNNING, null),
+                        invocation("boot", "C", true),
+                        RESTARTED),
+                withOperation("manual stop after agent restart", restarted, B_RUNNING, B_STOPPED, STOPPED),
                 withOperation(
-                        "restarted after our restart", restarted, B_RUNNING, invocation("boot", "C", true), RESTARTED),
-                withOperation("stopped after our restart", restarted, B_RUNNING, B_STOPPED, STOPPED),
+                        "reboot during the stop phase", atStop, A_RUNNING, invocation("boot 2", "B", true), REBOOTED),
                 withOperation(
-                        "booted while we were at work", atStop, A_RUNNING, invocation("boot 2", "B", true), REBOOTED),
-                withOperation(
-                        "booted by the step of our restart",
+                        "reboot during the hook",
                         restart(RUNNING, Phase.HOOK),
                         A_RUNNING,
                         invocation("boot 2", "B", true),
                         null),
+                withOperation("manual restart during defragmentation", defragmenting, A_RUNNING, B_RUNNING, RESTARTED),
+                withOperation("exit while verifying a defragmentation", verifying, A_RUNNING, A_STOPPED, STOPPED),
+                withOperation("manual restart after defragmentation", defragmented, A_RUNNING, B_RUNNING, RESTARTED),
+                withOperation("third start attempt", atStop, B_STOPPED, invocation("boot", "C", true), null),
+                withOperation("failed start attempt", atStop, B_RUNNING, B_STOPPED, null),
+                withOperation("agent start after maintenance", starting, A_STOPPED, B_RUNNING, null),
                 withOperation(
-                        "restarted by hand while it is defragmented", defragmenting, A_RUNNING, B_RUNNING, RESTARTED),
-                withOperation("ended while our defragmentation waits for it", verifying, A_RUNNING, A_STOPPED, STOPPED),
-                withOperation(
-                        "restarted by hand after our defragmentation, unseen",
-                        defragmented,
-                        A_RUNNING,
-                        B_RUNNING,
-                        RESTARTED),
-                withOperation("the third attempt to start it", atStop, B_STOPPED, invocation("boot", "C", true), null),
-                withOperation("an attempt to start it that failed", atStop, B_RUNNING, B_STOPPED, null),
-                withOperation("our start after our stop", starting, A_STOPPED, B_RUNNING, null),
-                withOperation(
-                        "stopped by hand while our restart waits",
+                        "manual stop before the stop phase",
                         restart(RUNNING, Phase.ARM_TIMER),
                         A_RUNNING,
                         A_STOPPED,
                         STOPPED),
                 withOperation(
-                        "restarted by hand after ours was refused",
+                        "manual restart after a refused restart",
                         restart(REFUSED, Phase.STOP),
                         A_RUNNING,
                         B_RUNNING,
                         RESTARTED),
                 withOperation(
-                        "restarted by hand after ours was taken back",
+                        "manual restart after an undone restart",
                         restart(FAILED, Phase.STOP),
                         A_RUNNING,
                         B_RUNNING,
                         RESTARTED),
                 withOperation(
-                        "our restart that came back late", restart(FAILED, Phase.VERIFY), A_RUNNING, B_RUNNING, null));
+                        "agent restart that recovered late",
+                        restart(FAILED, Phase.VERIFY),
+                        A_RUNNING,
+                        B_RUNNING,
+                        null));
     }
 
     @ParameterizedTest
@@ -158,7 +157,7 @@ class UnitRunTest {
         return new Invocation(bootId, invocationId, running);
     }
 
-    /** A restart of the run A. */
+    /** Returns a restart of invocation A. */
     private static LastOperation restart(OperationState stateDirectory, Phase phase) {
         return operation(OperationKind.RESTART, stateDirectory, phase, "A");
     }

@@ -27,7 +27,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests one agent's entry in a real etcd, and its thread if no member answers. */
 @ExtendWith(SharedClusterExtension.class)
 final class AgentRegistryIT {
 
@@ -81,7 +80,7 @@ final class AgentRegistryIT {
         return fixture.etcd().get(fixture.keys().agent(MemberId.parse(memberId)), CoordinationFixture.CALL_TIMEOUT);
     }
 
-    /** The defect that ends the first round does not end the thread. */
+    /** Also verifies that the exception from the first poll does not stop the thread. */
     @Test
     void timeSinceProgress_stuckThread_growsUntilThreadResumes() throws Exception {
         EtcdFailover blockingEtcd = new EtcdFailover(this::blockThenFail, Duration.ofSeconds(2), clockOffset::get);

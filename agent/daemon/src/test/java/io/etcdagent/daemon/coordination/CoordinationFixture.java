@@ -14,7 +14,7 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 
-/** A real cluster as one agent's coordination sees it, with separate keys for each test. */
+/** Provides the coordination classes for a real cluster, under a key prefix per test class. */
 final class CoordinationFixture implements AutoCloseable {
 
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(30);
@@ -47,7 +47,7 @@ final class CoordinationFixture implements AutoCloseable {
                 System::nanoTime);
     }
 
-    /** A lock whose waiting claims read the queue without pauses. */
+    /** Returns a lock whose waiting claims poll without delay. */
     RestartLock lock(Duration leaseTtl) {
         return lock(leaseTtl, new AcceleratedTime(System::nanoTime, pause -> {}));
     }

@@ -19,7 +19,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests the disruption record in a real etcd: when it can be written, and who can change it. */
 @ExtendWith(SharedClusterExtension.class)
 final class DisruptionRecordIT {
 
@@ -28,7 +27,7 @@ final class DisruptionRecordIT {
     private final CoordinationFixture fixture;
     private final DisruptionRecord record;
 
-    /** Holds the lock. */
+    /** The claim that holds the lock. */
     private RestartLock.Claim claim;
 
     DisruptionRecordIT(LocalCluster shared) throws Exception {
@@ -84,7 +83,7 @@ final class DisruptionRecordIT {
         assertEquals("op-1", record.read().orElseThrow().disruption().operation());
     }
 
-    /** etcd refuses the second of two attempts because of what the first one wrote. */
+    /** The retry's condition fails because the first attempt succeeded. */
     @Test
     void create_retried_isIdempotent() throws Exception {
         DisruptionRecord.StoredDisruption first = record.create(claim.lockKey(), disruption("op-1"));

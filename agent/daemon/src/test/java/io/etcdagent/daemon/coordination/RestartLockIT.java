@@ -30,14 +30,14 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests the restart lock with three real members, competing threads, and etcdctl as a process. */
+/** Tests the restart lock on a real cluster, including interoperability with {@code etcdctl lock}. */
 @ExtendWith(SharedClusterExtension.class)
 final class RestartLockIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final Duration LONG_TTL = Duration.ofSeconds(60);
 
-    /** Long enough that a thread does not lose the lock while it waits for a processor. */
+    /** Long enough that scheduling delays do not cause the lease to expire. */
     private static final Duration SHORT_TTL = Duration.ofSeconds(8);
 
     private final ExecutorService executor = Executors.newCachedThreadPool();
@@ -98,7 +98,7 @@ final class RestartLockIT {
         assertTrue(lock.queue().entries().isEmpty());
     }
 
-    /** The test controls the clock, and keep-alives are sent all the time. */
+    /** Uses a manual clock and sends keep-alives continuously. */
     @Test
     void remainingValidity_isTtlMinusMarginSinceLastKeepAlive() throws Exception {
         AtomicLong now = new AtomicLong();
@@ -120,7 +120,7 @@ final class RestartLockIT {
     @Tag("long")
     @Test
     void remainingValidity_partitionedHolder_endsBeforeLeaseExpires() throws Exception {
-        // The holder talks to one follower only, and that follower is then paused.
+        // Connect the holder to a single follower, which is then paused.
         EtcdProcess follower = fixture.members().followers().get(0);
         RestartLock partitioned = new RestartLock(
                 fixture.etcd(List.of(follower.clientUrl())),
@@ -144,8 +144,8 @@ final class RestartLockIT {
                     "etcd gives the lock away",
                     LONG_TTL,
                     () -> {
-                        // The order matters: a place that was trusted before the look may rightly be gone when the look
-                        // ends.
+                        // Read the queue first: a lock that was valid before the read may legitimately expire during
+                        // it.
                         boolean expired = !observer.queue().contains(claim.lockKey());
                         boolean valid = claim.remainingValidity().compareTo(Duration.ZERO) > 0;
                         return new boolean[] {expired, expired && valid};

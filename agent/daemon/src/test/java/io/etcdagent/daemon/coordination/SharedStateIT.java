@@ -34,7 +34,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests the cache with a real etcd. A test can hide its members: then no call is possible, but the watch continues. */
+/** Tests the cache on a real cluster. Clearing {@code reachableMembers} blocks new calls but keeps the watch open. */
 @ExtendWith(SharedClusterExtension.class)
 final class SharedStateIT {
 
@@ -59,7 +59,7 @@ final class SharedStateIT {
         state = state(Duration.ofMillis(20));
     }
 
-    /** Reads the record at this interval, and whenever the watch reports a change. */
+    /** Returns a cache that polls the disruption record at the given interval. */
     private SharedState state(Duration interval) {
         return state(interval, new FakeTime(() -> System.nanoTime() + clockOffset.get()));
     }
@@ -73,7 +73,7 @@ final class SharedStateIT {
                 time);
     }
 
-    /** Wraps the member and remembers its watches, so that a test can end them. */
+    /** Wraps the connection to record its watches, so that a test can end them. */
     private EtcdConnection recordWatches(EtcdConnection member) {
         return (EtcdConnection) Proxy.newProxyInstance(
                 getClass().getClassLoader(), new Class<?>[] {EtcdConnection.class}, (proxy, method, arguments) -> {
@@ -140,7 +140,7 @@ final class SharedStateIT {
         assertEquals(UNREACHABLE, read());
     }
 
-    /** A change without an active watch would never be reported. */
+    /** Changes made while there is no watch would otherwise be missed. */
     @Test
     void watch_ends_reconnectsToAnotherMemberAndReloads() throws Exception {
         put("one");
@@ -155,10 +155,7 @@ final class SharedStateIT {
         Await.until("what was read is kept again", TIMEOUT, this::readWithoutEtcd, "one"::equals);
     }
 
-    /**
-     * For instance while a login is refused: otherwise all agents would make etcd check a wrong password several times
-     * a second, forever.
-     */
+    /** Otherwise, with a wrong password, every agent would trigger several password checks per second. */
     @Test
     void poll_etcdUnreachable_backsOffExponentially() {
         List<Duration> delays = new CopyOnWriteArrayList<>();
@@ -187,7 +184,7 @@ final class SharedStateIT {
                 TIMEOUT,
                 state::disruption,
                 cached -> cached.failure().isPresent());
-        // A look that succeeded may have been under way when the clock was moved first.
+        // A successful poll may have been in progress during the first clock jump.
         clockOffset.set(2 * HOUR.toNanos());
 
         CachedDisruption stale = state.disruption();
@@ -208,7 +205,7 @@ final class SharedStateIT {
 
     @Test
     void close_stopsThread() {
-        // Other tests run agents in this process, too.
+        // Agents from other tests may be running in this JVM.
         Set<Thread> existingThreads = Thread.getAllStackTraces().keySet();
         state.start();
         awaitState(new State.Absent());
@@ -231,8 +228,8 @@ final class SharedStateIT {
     }
 
     /**
-     * Reads the value twice, the second time while no member can be asked. The first read only fills the cache if the
-     * watch is active.
+     * Reads the value twice, the second time with all members unreachable. The first read populates the cache only if
+     * the watch is established.
      */
     private String readWithoutEtcd() {
         read();

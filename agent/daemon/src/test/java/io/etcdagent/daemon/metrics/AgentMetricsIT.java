@@ -54,10 +54,7 @@ class AgentMetricsIT {
 
     private final PrometheusText page = new PrometheusText();
 
-    /**
-     * Writes each metric at least once, so that a name that is missing in the table is found here and not by
-     * Prometheus.
-     */
+    /** Writes every metric at least once, to catch names that are missing from {@link Metric#ALL}. */
     @Test
     void render_writesExactlyTheDeclaredMetrics() {
         page.put("etcd_agent_build_info", 1, "1.0");
@@ -173,7 +170,7 @@ class AgentMetricsIT {
         return Exposition.parse(page.text());
     }
 
-    /** At the address of the second member, the first one answers. */
+    /** Returns an observation in which the first member responds at the second member's address. */
     private static HealthObservation observation() {
         return ClusterFixture.of(1)
                 .learner(2)

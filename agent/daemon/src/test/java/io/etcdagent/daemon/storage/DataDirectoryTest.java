@@ -72,7 +72,7 @@ class DataDirectoryTest {
         return path.resolveSibling(path.getFileName() + SUFFIX);
     }
 
-    /** Every file below the root, with its content. */
+    /** Returns the content of every file under the root, by relative path. */
     private Map<String, String> files() throws IOException {
         Map<String, String> files = new TreeMap<>();
         try (Stream<Path> paths = Files.walk(root)) {
@@ -101,7 +101,7 @@ class DataDirectoryTest {
                 files());
     }
 
-    /** For instance if a volume is mounted there, or if the sandbox makes the directory writable. */
+    /** This is the case if a volume is mounted there, or if the sandbox makes the directory writable. */
     @Test
     void moveAside_dataDirectoryIsMountPointOrSymlink_succeeds() throws Exception {
         Path disk = root.resolve("disk");
@@ -135,7 +135,7 @@ class DataDirectoryTest {
         assertEquals(List.of(new Rename(member(), movedPath(member()))), createPlan(Optional.of(wal)));
     }
 
-    /** The WAL could not be moved to a place inside its own directory, because etcd would delete it there. */
+    /** Moving the WAL into a subdirectory is not an option, because etcd would delete it there. */
     @Test
     void plan_walIsMountPoint_throwsAndMovesNothing() throws Exception {
         wal = root.resolve("my log/wal");
@@ -192,7 +192,7 @@ class DataDirectoryTest {
         }
     }
 
-    /** Otherwise a second move would leave one of the two unnoticed. */
+    /** Otherwise one of the two copies would go unnoticed. */
     @Test
     void moveAside_newDataAtOriginalPath_throws() throws Exception {
         List<Rename> plan = createPlan(Optional.empty());
@@ -228,7 +228,7 @@ class DataDirectoryTest {
     @Test
     void writablePaths_parentOwnedByEtcd_returnsParent() throws Exception {
         String user = Files.getOwner(root).getName();
-        // For root no parent directory would be writable.
+        // Parent directories are never made writable for root.
         String etcdUser = user.equals("root") ? "nobody" : user;
         Path parent = AtomicFile.requireParent(data);
         if (user.equals("root")) {

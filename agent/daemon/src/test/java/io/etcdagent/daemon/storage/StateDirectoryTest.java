@@ -74,7 +74,7 @@ class StateDirectoryTest {
         return directory.getFileName().toString();
     }
 
-    /** Takes the directory, and keeps it until the process is killed or its input ends. */
+    /** Locks the directory until the process is killed or its standard input is closed. */
     static final class LockHolder {
         private LockHolder() {}
 

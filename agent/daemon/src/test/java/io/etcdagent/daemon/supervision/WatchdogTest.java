@@ -19,7 +19,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** The tests trigger each check themselves, and block the threads of the event loop and the workers. */
+/** Polls the watchdog manually while blocking the event loop and worker threads. */
 class WatchdogTest {
 
     private static final Duration AWAIT_TIMEOUT = Duration.ofSeconds(30);
@@ -120,7 +120,7 @@ class WatchdogTest {
         occupy(workers, 1);
         workers.execute(() -> awaitQuietly(releaseOne));
         Await.until("both work", AWAIT_TIMEOUT, () -> workers.getActiveCount() == 2);
-        // The probe waits behind them in the queue, as any request would.
+        // The probe task queues behind these, like any request.
         occupy(workers, 2);
         exceedStallTimeout(eventLoop);
         assertEquals(0, pollAndCountKeepAlives());
@@ -155,15 +155,11 @@ class WatchdogTest {
         Await.until("it gives signs again", AWAIT_TIMEOUT, () -> pollAndCountKeepAlives() == 1);
     }
 
-    /**
-     * Lets more time pass than a thread may make no progress.
-     *
-     * @param healthyExecutor an executor that makes progress after that
-     */
+    /** Advances the clock beyond the stall timeout, then waits for the given executor to make progress. */
     private void exceedStallTimeout(ThreadPoolExecutor healthyExecutor) {
         watchdog.poll();
         now.addAndGet(WATCHDOG_TIMEOUT.toNanos());
-        // At most one of these tasks is from the check before.
+        // At most one of these tasks is from the previous poll.
         Await.until("the other answers", AWAIT_TIMEOUT, () -> {
             watchdog.poll();
             return healthyExecutor.getCompletedTaskCount() > 1;

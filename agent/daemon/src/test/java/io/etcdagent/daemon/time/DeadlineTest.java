@@ -38,7 +38,7 @@ class DeadlineTest {
         assertEquals(Duration.ZERO, deadline.remainingAtMost(Duration.ofSeconds(5)));
     }
 
-    /** The monotonic clock has an arbitrary origin, so its value may overflow (System.nanoTime). */
+    /** {@link System#nanoTime} has an arbitrary origin and may overflow. */
     @Test
     void isExpired_clockOverflow_isUnaffected() {
         now = Long.MAX_VALUE - 1;
