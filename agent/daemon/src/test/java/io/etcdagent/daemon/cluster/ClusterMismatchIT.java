@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Verifies that the cached cluster is kept when a member of another cluster takes over the local endpoint. */
 @ExtendWith(DisruptibleClusterExtension.class)
-class ForeignClusterIT {
+class ClusterMismatchIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Tests how the probe queries a single member. */
 @ExtendWith(SharedClusterExtension.class)
-class MemberAnswersIT {
+class MemberQueryIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
@@ -35,7 +35,7 @@ class MemberAnswersIT {
     private final MemberId targetId;
     private TestObserver observer;
 
-    MemberAnswersIT(LocalCluster shared) {
+    MemberQueryIT(LocalCluster shared) {
         cluster = shared;
         targetId = new MemberId(cluster.member(1).id());
     }
@@ -70,7 +70,7 @@ class MemberAnswersIT {
         URI correctUrl = cluster.member(1).clientUrl();
         ProbeResponse response = awaitResponse(
                 Optional.empty(),
-                MemberAnswersIT::isConfirmed,
+                MemberQueryIT::isConfirmed,
                 socketUrl,
                 refusedUrl,
                 cluster.member(0).clientUrl(),
@@ -88,12 +88,12 @@ class MemberAnswersIT {
     @Test
     void query_differentClusterResponds_ignoresResponse() {
         URI correctUrl = cluster.member(1).clientUrl();
-        ClusterId clusterId = awaitResponse(Optional.empty(), MemberAnswersIT::isConfirmed, correctUrl)
+        ClusterId clusterId = awaitResponse(Optional.empty(), MemberQueryIT::isConfirmed, correctUrl)
                 .status()
                 .orElseThrow()
                 .clusterId();
 
-        awaitResponse(Optional.of(clusterId), MemberAnswersIT::isConfirmed, correctUrl);
+        awaitResponse(Optional.of(clusterId), MemberQueryIT::isConfirmed, correctUrl);
         ProbeResponse mismatched = awaitResponse(
                 Optional.of(new ClusterId(clusterId.value() + 1)),
                 response -> response.statusFailure().orElse("").contains("responds at"),

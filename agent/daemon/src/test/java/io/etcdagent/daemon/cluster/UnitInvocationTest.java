@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-class UnitRunTest {
+class UnitInvocationTest {
 
     private static final Invocation A_RUNNING = invocation("boot", "A", true);
     private static final Invocation A_STOPPED = invocation("boot", "A", false);
