@@ -200,7 +200,7 @@ final class ClearAlarmIT {
             assertEquals(List.of(), alarms());
             List<String> defragmentMessages = events.stream()
                     .map(event -> event.operation().message())
-                    .filter(message -> message.contains(" is rewriting its backend file"))
+                    .filter(message -> message.contains("the member is unresponsive until it finishes"))
                     .toList();
             assertEquals(3, defragmentMessages.size(), defragmentMessages.toString());
             for (TestAgent agent : agents.all()) {
@@ -217,7 +217,7 @@ final class ClearAlarmIT {
         String output = agent.follow(agent.submit(request(true))).stream()
                 .map(event -> event.operation().message())
                 .collect(Collectors.joining("\n"));
-        assertTrue(output.contains("compact the history before revision " + revision), output);
+        assertTrue(output.contains("compact the history up to revision " + revision), output);
         assertTrue(output.contains("dry run: all gates are open; nothing was done"), output);
         assertEquals(initialAlarms, alarms());
         assertEquals(revision, etcdctl().revision());
@@ -265,7 +265,7 @@ final class ClearAlarmIT {
         fillWithKeys();
         OperationView result = clear(agents.get(0));
         assertEquals(OperationState.FAILED, result.state(), result.message());
-        assertTrue(result.message().contains("no other member is defragmented"), result.message());
+        assertTrue(result.message().contains("1 member was defragmented"), result.message());
         assertTrue(result.message().contains("etcdctl del --prefix"), result.message());
         assertEquals(Phase.DEFRAGMENT, result.phase());
         etcdctl().run("del", "--prefix", "/fill");

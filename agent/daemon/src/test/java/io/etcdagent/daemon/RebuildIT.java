@@ -103,7 +103,7 @@ final class RebuildIT {
         OperationView result = first.awaitResult(firstOperationId);
 
         assertEquals(OperationState.FAILED, result.state(), result.message());
-        assertTrue(result.message().contains("there is another cluster"), result.message());
+        assertTrue(result.message().contains("another cluster is running"), result.message());
         for (TestAgent agent : List.of(first, second)) {
             Await.until(
                     agent.name() + " warns of the other cluster",
@@ -246,7 +246,7 @@ final class RebuildIT {
 
         OperationView joinResult = second.awaitResult(submitWithRetry(second, recover(false)));
         assertSucceeded(joinResult);
-        assertTrue(joinResult.message().contains("newer than what the rebuild took"), joinResult.message());
+        assertTrue(joinResult.message().contains("is newer than the source of the rebuild"), joinResult.message());
         assertEquals(2, memberCount());
     }
 

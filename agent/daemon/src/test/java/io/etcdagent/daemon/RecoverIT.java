@@ -311,15 +311,14 @@ final class RecoverIT {
                 "the mismatch is reported",
                 TIMEOUT,
                 () -> target.client().operation(operationId).message(),
-                message ->
-                        message.contains("have the hash") && message.contains("etcd-agentctl cancel " + operationId));
+                message -> message.contains("has hash") && message.contains("etcd-agentctl cancel " + operationId));
         assertNotEquals(null, agents.leader().client().lock().disruption());
 
         target.client().cancelOperation(operationId);
         OperationView result = target.awaitResult(operationId);
 
         assertEquals(OperationState.FAILED, result.state());
-        assertTrue(result.message().contains("differs from that of the others"), result.message());
+        assertTrue(result.message().contains("differs from that of the other members"), result.message());
         agents.awaitIdle();
         // Only an old revision differs, and compaction removes that on every member.
         leader.run("put", "/changed", "new value");

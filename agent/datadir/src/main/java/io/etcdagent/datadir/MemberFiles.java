@@ -49,6 +49,11 @@ public record MemberFiles(Path wal, Path snap) {
         return new MemberFiles(directory, directory.toAbsolutePath().normalize().resolveSibling("snap"));
     }
 
+    /** Returns the path of the database file in a data directory. */
+    public static Path databaseFile(Path dataDirectory) {
+        return dataDirectory.resolve("member/snap/db");
+    }
+
     private static Path requireDirectory(Path directory) throws IOException {
         if (!Files.isDirectory(directory)) {
             throw new NoSuchFileException(

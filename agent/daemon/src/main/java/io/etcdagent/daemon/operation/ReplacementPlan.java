@@ -6,12 +6,12 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which member is removed, and which one takes its place. Kept in the journal, so that the agent can continue a
- * recovery after a restart.
+ * The members that a recovery removes and adds. Stored in the checkpoint, so that a restarted agent can resume the
+ * recovery.
  *
- * @param removedId the member to remove, in hexadecimal; null if it was removed already
- * @param addedId the new member, in hexadecimal; null until it was added
- * @param staysLearner whether the dead member was a learner, so that the new one is not promoted
+ * @param removedId the hexadecimal ID of the member to remove, or null if it had already been removed
+ * @param addedId the hexadecimal ID of the new member, or null until it is added
+ * @param staysLearner whether the dead member was a learner, in which case the new member is not promoted
  */
 @Json
 public record ReplacementPlan(
@@ -23,6 +23,10 @@ public record ReplacementPlan(
 
     public Optional<MemberId> removed() {
         return Optional.ofNullable(removedId).map(MemberId::parse);
+    }
+
+    public boolean removes(MemberId id) {
+        return id.hex().equals(removedId);
     }
 
     public Optional<MemberId> added() {

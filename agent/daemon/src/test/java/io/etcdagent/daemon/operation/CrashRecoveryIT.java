@@ -455,7 +455,7 @@ class CrashRecoveryIT {
         OperationResult result = resumeRecovery(removal, blind);
 
         assertTrue(result.unfinished());
-        assertTrue(result.message().contains("waits for a member list"), result.message());
+        assertTrue(result.message().contains("Cannot read the member list through a quorum"), result.message());
     }
 
     /** An operator has replaced the dead one by hand while the agent was down. Any attempt to stop etcd would fail. */

@@ -3,8 +3,6 @@ package io.etcdagent.daemon.operation.maintenance;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.MemberStart;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -14,6 +12,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
@@ -24,9 +23,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Makes the local member rewrite its backend file without the free pages. etcd keeps running but does not answer
- * meanwhile, so the others must have a quorum without it. Nothing here stops etcd, and no rescue timer is armed.
- * An etcd that crashes meanwhile is started again.
+ * Defragments the local member. etcd keeps running but is unresponsive in the meantime, so the other members must form
+ * a quorum without it. This operation never stops etcd and arms no rescue timer, but it starts etcd again if it
+ * crashes.
  */
 final class DefragmentOperation extends Operation {
 
@@ -56,7 +55,7 @@ final class DefragmentOperation extends Operation {
             stop.awaitGates();
             stop.transferLeadership();
             stop.writeRecord();
-            run.enterPhase(Phase.DEFRAGMENT, "defragmenting the backend file");
+            run.enterPhase(Phase.DEFRAGMENT, "defragmenting the database file");
             MemberStatus before = readStatus();
             stop.recheckAndCommit();
             return verify(before, defragment(deps.localMember(), run.node().label(), before, run));
@@ -71,51 +70,58 @@ final class DefragmentOperation extends Operation {
         try {
             return deps.localMember().status(STATUS_TIMEOUT);
         } catch (EtcdException e) {
-            throw OperationAbortedException.failed(
-                    "the size of the backend file could not be read; " + run.nothingDone() + ": " + e.getMessage());
+            throw OperationAbortedException.failed("Cannot read the size of the database file", e);
         }
     }
 
     /**
-     * Makes a member rewrite its backend file. If the call fails, etcd may still do it: what counts is the state of the
-     * member and the size of its file.
+     * Defragments a member. etcd may complete the request even if the call fails, so the caller must check the member's
+     * health and file size.
      *
-     * @param before the member's status right before
-     * @return why the call failed; empty if it succeeded
+     * @param before the member's status immediately before the call
+     * @return the error of the call, or empty if it succeeded
      */
-    static String defragment(EtcdConnection member, String label, MemberStatus before, OperationRun run)
+    static Optional<String> defragment(EtcdConnection member, String label, MemberStatus before, OperationRun run)
             throws InterruptedException {
         Duration timeout = before.fullScanTimeout();
-        run.reportProgress(label + " is rewriting its backend file of " + FileSize.format(before.dbSize())
-                + " and does not answer until it is done; the timeout is " + timeout.toSeconds() + " s");
+        run.reportProgress("defragmenting " + label + " (" + FileSize.format(before.dbSize()) + ", timeout "
+                + timeout.toSeconds() + " s); the member is unresponsive until it finishes");
         try {
             run.callWithHeartbeat("defragment", () -> member.defragment(timeout));
-            return "";
+            return Optional.empty();
         } catch (EtcdException e) {
-            log.warn("the request to defragment {} failed: {}", label, e.getMessage());
-            return e.getMessage();
+            log.warn("Defragmentation request to {} failed: {}", label, e.getMessage());
+            return Optional.of(e.getMessage());
         }
     }
 
-    /** Verifies the member even if the call failed. The start gates stay closed while it is still defragmenting. */
-    private OperationResult verify(MemberStatus before, String error) throws InterruptedException {
+    /** Adds the error of the defragmentation request to the notice, if there is one. */
+    static Notice withRequestError(Notice notice, Optional<String> error) {
+        return error.map(message -> notice.withDetail("The request failed: " + message))
+                .orElse(notice);
+    }
+
+    /** Verifies the member even if the call failed. The start gates fail for as long as it is still defragmenting. */
+    private OperationResult verify(MemberStatus before, Optional<String> error) throws InterruptedException {
         run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> failedGates =
                 MemberStart.of(run).awaitHealthy(deps.time().after(deps.verifyTimeout()));
         if (!failedGates.isEmpty()) {
-            return OperationResult.unfinished(
-                    (error.isEmpty() ? "" : error + "; ") + run.node().label()
-                            + " was told to defragment, but is not healthy after "
-                            + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(failedGates)
-                            + "; the disruption record stays until it is, so no other member is stopped; if an operator has stopped etcd, start it manually: "
-                            + deps.unit().manualCommands().start() + "; see: etcd-agentctl diagnose",
-                    failedGates);
+            Notice notice = Notice.of(run.node().label() + " is not healthy "
+                    + deps.verifyTimeout().toSeconds() + " s after its defragmentation.");
+            return OperationResult.unfinished(withRequestError(notice, error)
+                            .withDetail("Other restarts are blocked until it is healthy.")
+                            .withNext("To find the cause", "etcd-agentctl diagnose")
+                            .withNext(
+                                    "If etcd was stopped manually",
+                                    deps.unit().manualCommands().start()))
+                    .withGates(failedGates);
         }
         DefragmentOutcome outcome = new DefragmentOutcome(before.dbSize(), readDbSize(), error);
         return run.finish(
                 "removing the disruption record",
                 run::removeRecord,
-                OperationResult.of(outcome.state(), outcome.message(run.node()))
+                OperationResult.of(outcome.state(), outcome.notice(run.node().label()))
                         .withSpace(outcome.space().orElse(null)));
     }
 
@@ -123,23 +129,23 @@ final class DefragmentOperation extends Operation {
         try {
             return Optional.of(deps.localMember().status(STATUS_TIMEOUT).dbSize());
         } catch (EtcdException e) {
-            log.warn("the new size of the backend file could not be read: {}", e.getMessage());
+            log.warn("Cannot read the size of the database file after defragmentation: {}", e.getMessage());
             return Optional.empty();
         }
     }
 
     /**
-     * The outcome once the member is healthy again. Nothing else makes a backend file smaller, so a smaller file proves
-     * success if etcd's answer was lost.
+     * The outcome after the member is healthy again. Only defragmentation shrinks a database file, so a smaller file
+     * proves success even if the response was lost.
      *
-     * @param before the size of the backend file right before, in bytes
-     * @param after its size afterwards, empty when that could not be read
-     * @param error why the call failed; empty if it succeeded
+     * @param before the file size before, in bytes
+     * @param after the file size afterwards, or empty if it could not be read
+     * @param error the error of the call, or empty if it succeeded
      */
-    record DefragmentOutcome(long before, Optional<Long> after, String error) {
+    record DefragmentOutcome(long before, Optional<Long> after, Optional<String> error) {
 
         private boolean isSuccessful() {
-            return error.isEmpty() || after.filter(bytes -> bytes < before).isPresent();
+            return error.isEmpty() || (after.isPresent() && after.get() < before);
         }
 
         OperationState state() {
@@ -150,18 +156,19 @@ final class DefragmentOperation extends Operation {
             return isSuccessful() ? after.map(bytes -> new DbSizeChange(before, bytes)) : Optional.empty();
         }
 
-        String message(LocalNode node) {
-            String sizeBefore = FileSize.format(before);
-            String sizeAfter = after.map(FileSize::format).orElse("an unknown size");
+        Notice notice(String label) {
+            String sizes = FileSize.format(before) + " before, "
+                    + after.map(FileSize::format).orElse("unknown size") + " after";
             if (!isSuccessful()) {
-                return node.label() + " is healthy, but may not have been defragmented: " + error
-                        + "; its backend file was " + sizeBefore + " and is now " + sizeAfter
-                        + "; once the cause is fixed, try again: etcd-agentctl defragment";
+                return withRequestError(
+                                Notice.of(label + " is healthy but may not have been defragmented (" + sizes + ")."),
+                                error)
+                        .withNext("After fixing the cause", "etcd-agentctl defragment");
             }
-            return node.label() + " defragmented: its backend file went from " + sizeBefore + " to " + sizeAfter
-                    + (error.isEmpty()
-                            ? ""
-                            : "; the request itself failed, but the smaller file shows that it worked: " + error);
+            Notice notice = Notice.of(label + " was defragmented (" + sizes + ").");
+            return error.map(
+                            message -> notice.withDetail("The file has shrunk although the request failed: " + message))
+                    .orElse(notice);
         }
     }
 }

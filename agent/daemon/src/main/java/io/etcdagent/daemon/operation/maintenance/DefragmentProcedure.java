@@ -43,9 +43,9 @@ public final class DefragmentProcedure implements Procedure {
 
     @Override
     public Set<GateId> overridableGates() {
-        Set<GateId> names = new TreeSet<>(Gate.overridable(StopGates.GATES));
-        names.add(GateId.DISK_SPACE);
-        return GateCheck.overridableWithStartGates(names);
+        Set<GateId> gateIds = new TreeSet<>(Gate.overridable(StopGates.GATES));
+        gateIds.add(GateId.DISK_SPACE);
+        return GateCheck.overridableWithStartGates(gateIds);
     }
 
     @Override

@@ -17,10 +17,10 @@ import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
@@ -34,38 +34,41 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Collectors;
 
 /**
- * Clears NOSPACE: compacts the history, defragments every member, one at a time and the leader last, and disarms the
- * alarms. While there is such an alarm etcd grants no lease, so there is no restart lock. Instead this checks before
- * each member that all are healthy and that nobody else works on one.
+ * Clears a NOSPACE alarm: compacts the history, defragments the members one at a time with the leader last, and disarms
+ * the alarms. etcd grants no leases during the alarm, so the restart lock is unavailable. Instead, the operation checks
+ * before each member that all members are healthy and that no other disruption is in progress.
  *
- * <p>If the agent dies meanwhile, what is done is done, and the operation can be started again on any node.
+ * <p>If the agent dies, the operation is not resumed, but it can be repeated on any node.
  */
 final class NospaceOperation extends Operation {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
-    /** etcd deletes old revisions in small batches with pauses between them, so as not to hold up its clients. */
+    /** etcd compacts in small batches with pauses in between, so that it does not block clients. */
     private static final Duration COMPACT_TIMEOUT = Duration.ofMinutes(30);
 
-    /** Longer than the pause between two batches. */
+    /** Longer than the pause between two compaction batches. */
     private static final Duration COMPACTION_POLL_INTERVAL = Duration.ofSeconds(1);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(300);
 
-    /** The quota divided by this must be free afterwards, or the alarm would soon be back. */
+    /** At least 10% of the quota must be free afterwards, or the alarm would soon be raised again. */
     private static final int HEADROOM_DIVISOR = 10;
+
+    private static final NextStep RETRY = new NextStep("To try again", "etcd-agentctl alarms clear");
 
     private final EtcdFailover etcd;
     private final StorageLimits storage;
     private final String probeKey;
 
-    /** The quota of this node's member, read when the operation begins; the others are assumed to have the same. */
+    /** The quota of the local member, read at the start of the operation. All members are assumed to have the same. */
     private OptionalLong quota = OptionalLong.empty();
 
-    /** The failed disk space gates of the members that have to be defragmented, but were not. */
+    /** The failed disk space gates of the members that need defragmentation but were skipped. */
     private final List<GateView> diskSpaceFailures = new ArrayList<>();
 
     NospaceOperation(OperationRun run, EtcdFailover etcd, StorageLimits storage, String probeKey) {
@@ -82,17 +85,15 @@ final class NospaceOperation extends Operation {
             ClusterView before = requireGates();
             reportPlan(before);
             long compactRevision = compact();
-            int defragmented = defragmentAll(compactRevision);
+            int defragmented = defragmentAll();
             if (!diskSpaceFailures.isEmpty()) {
-                return run.undo(OperationAbortedException.incomplete(
-                        Notice.of("the alarm stays: the history is compacted and " + defragmented
-                                + " members were defragmented, but "
-                                + diskSpaceFailures.size() + " may lack the disk space. Make room as shown below, or "
-                                + raiseQuota(before.statuses()
-                                        .mapToLong(MemberStatus::dbSize)
-                                        .max()
-                                        .orElse(0))),
-                        diskSpaceFailures));
+                long maxDbSize =
+                        before.statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
+                Notice notice = notCleared(
+                                diskSpaceFailures.size() + " of the members may lack the disk space to defragment.",
+                                defragmented)
+                        .withDetail("Free disk space on those hosts, or raise the quota.");
+                throw OperationAbortedException.incomplete(withQuotaSteps(notice, maxDbSize), diskSpaceFailures);
             }
             return disarm(recheckGates(defragmented), totalSize(before), compactRevision);
         } catch (OperationAbortedException e) {
@@ -100,19 +101,29 @@ final class NospaceOperation extends Operation {
         }
     }
 
-    /** Reports what would be done and which gates are closed. Changes nothing. */
+    /** Checks the gates and reports the plan. */
     @Override
     protected OperationResult dryRun() {
         run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
         try {
             reportPlan(requireGates());
-            return OperationResult.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone());
+            return dryRunResult(List.of());
         } catch (OperationAbortedException e) {
-            OperationResult refused = e.toResult(run.request().kind());
-            return refused;
+            return e.toResult(run.request().kind());
         }
     }
 
+    /** Returns the notice for a failure after the compaction. */
+    private static Notice notCleared(String cause, int defragmented) {
+        return Notice.of("The alarm was not cleared.")
+                .withDetail(cause)
+                .withDetail("The history was compacted, and " + defragmented
+                        + (defragmented == 1 ? " member was" : " members were") + " defragmented.");
+    }
+
+    private static OperationAbortedException retryable(Notice notice, List<GateView> failedGates) {
+        return OperationAbortedException.incomplete(notice.withNext(RETRY), failedGates);
+    }
     // ---- gates ----
 
     private List<GateView> failedGates(ClusterView cluster) {
@@ -136,27 +147,25 @@ final class NospaceOperation extends Operation {
         ClusterView cluster = deps.cluster();
         List<GateView> failedGates = failedGates(cluster);
         if (!failedGates.isEmpty()) {
-            throw OperationAbortedException.refused(
-                    "the alarm was not cleared: blocked by " + Gate.summary(failedGates), failedGates);
-        }
-        return cluster;
-    }
-
-    /** Checks the gates again between two members. A closed gate is now a failure, because something has been done. */
-    private ClusterView recheckGates(int defragmented) throws OperationAbortedException {
-        ClusterView cluster = deps.cluster();
-        List<GateView> failedGates = failedGates(cluster);
-        if (!failedGates.isEmpty()) {
-            throw OperationAbortedException.incomplete(
-                    defragmented + " members were defragmented; the others are blocked by " + Gate.summary(failedGates)
-                            + "; once that is fixed, try again");
+            throw OperationAbortedException.refused(failedGates);
         }
         return cluster;
     }
 
     /**
-     * The members in the order in which they are defragmented: by ID, the leader last. Learners cannot be defragmented.
+     * Checks the gates between two members. A failed gate is now a failure rather than a refusal, because the history
+     * has been compacted.
      */
+    private ClusterView recheckGates(int defragmented) throws OperationAbortedException {
+        ClusterView cluster = deps.cluster();
+        List<GateView> failedGates = failedGates(cluster);
+        if (!failedGates.isEmpty()) {
+            throw retryable(notCleared("A gate failed during the operation.", defragmented), failedGates);
+        }
+        return cluster;
+    }
+
+    /** Returns the members in defragmentation order: by ID, with the leader last. Learners cannot be defragmented. */
     private static List<MemberObservation> votersLeaderLast(ClusterView cluster) {
         return cluster.observations().stream()
                 .filter(observation -> !observation.member().learner())
@@ -176,42 +185,46 @@ final class NospaceOperation extends Operation {
         try {
             latestRevision = etcd.call(CALL_TIMEOUT, EtcdConnection::revision);
         } catch (EtcdException e) {
-            throw OperationAbortedException.failed(e.getMessage() + "; nothing was done");
+            throw OperationAbortedException.failed(e);
         }
         OptionalLong configured = storage.quota().get();
         quota = configured.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configured;
         List<MemberObservation> members = votersLeaderLast(cluster);
-        run.reportProgress("plan: "
-                + cluster.alarms().stream()
-                        .map(alarm -> alarm.kind() + " at " + cluster.label(alarm.member()))
-                        .collect(Collectors.joining(", "))
-                + "; the quota is "
-                + (configured.isEmpty()
-                        ? "not known"
-                        : configured.getAsLong() < 0 ? "off" : FileSize.format(configured.getAsLong()))
-                + "; the backend files: "
-                + members.stream().map(NospaceOperation::describeSize).collect(Collectors.joining(", ")));
-        run.reportProgress("plan: compact the history before revision " + compactRevision(latestRevision)
-                + " (the newest is " + latestRevision
-                + "): all current values stay; older revisions are gone for good, and a watch or read that"
-                + " asks for one fails and must start again");
-        run.reportProgress("plan: defragment one member at a time, which does not answer meanwhile: "
-                + members.stream()
-                        .map(observation -> observation.member().label())
-                        .collect(Collectors.joining(", then "))
-                + "; if the first file does not get well below the quota, the others are left as they are");
-        // Compaction lowers what a member needs, so the gate itself comes after it.
+        String alarms = cluster.alarms().stream()
+                .map(alarm -> alarm.kind() + " on " + cluster.label(alarm.member()))
+                .collect(Collectors.joining(", "));
+        String sizes = members.stream().map(NospaceOperation::describeSize).collect(Collectors.joining(", "));
+        String order = members.stream()
+                .map(observation -> observation.member().label())
+                .collect(Collectors.joining(", then "));
+        run.reportProgress("alarms: " + alarms + "; quota: " + describeQuota(configured));
+        run.reportProgress("database files: " + sizes);
+        run.reportProgress(
+                "plan: compact the history up to revision " + compactRevision(latestRevision) + " (latest: "
+                        + latestRevision
+                        + "). Current values are kept. Older revisions are deleted permanently, so reads and watches that need them will fail");
+        run.reportProgress(
+                "plan: defragment " + order
+                        + ". Each member is unresponsive in the meantime. If the first file does not shrink well below the quota, the others are skipped");
+        // Only a warning here: compaction reduces the required space, so the gate is evaluated after it.
         Gate.failed(members.stream()
                         .map(member -> checkDiskSpace(member, cluster))
                         .toList())
                 .forEach(gate -> run.reportProgress(
-                        "plan: unless compaction changes it, one member is skipped: " + gate.evidence()));
-        run.reportProgress("plan: disarm the alarms, and try a write at every member");
+                        "plan: one member will be skipped unless compaction frees enough space: " + gate.evidence()));
+        run.reportProgress("plan: disarm the alarms and test a write on every member");
+    }
+
+    private static String describeQuota(OptionalLong quota) {
+        if (quota.isEmpty()) {
+            return "unknown";
+        }
+        return quota.getAsLong() < 0 ? "disabled" : FileSize.format(quota.getAsLong());
     }
 
     private GateView checkDiskSpace(MemberObservation member, ClusterView cluster) {
         MemberId id = member.member().id();
-        boolean isLocal = cluster.localId().equals(Optional.of(id));
+        boolean isLocal = id.equals(cluster.localId().orElse(null));
         return DiskSpaceGate.checkForAlarmClearing(
                 member,
                 isLocal,
@@ -220,11 +233,11 @@ final class NospaceOperation extends Operation {
 
     private static String describeSize(MemberObservation observation) {
         MemberStatus status = observation.status().orElseThrow();
-        return observation.member().label() + " " + FileSize.format(status.dbSize()) + ", in use "
-                + FileSize.format(status.dbSizeInUse());
+        return observation.member().label() + " " + FileSize.format(status.dbSize()) + " ("
+                + FileSize.format(status.dbSizeInUse()) + " in use)";
     }
 
-    /** Keeps as many revisions besides the newest as were asked for. */
+    /** Returns the revision to compact to, keeping the requested number of older revisions. */
     private long compactRevision(long latestRevision) {
         return Math.max(
                 1, latestRevision - Objects.requireNonNullElse(run.request().keepRevisions(), 0L));
@@ -232,7 +245,7 @@ final class NospaceOperation extends Operation {
 
     // ---- compact ----
 
-    /** @return the revision before which the history is gone */
+    /** Compacts the history and returns the compact revision. */
     private long compact() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.COMPACT, "compacting the history");
         try {
@@ -241,18 +254,19 @@ final class NospaceOperation extends Operation {
             run.callWithHeartbeat("compact", () -> compact(revision));
             return revision;
         } catch (EtcdException e) {
-            throw OperationAbortedException.incomplete(
-                    "the history may not have been compacted, and no member was defragmented: " + e.getMessage()
-                            + "; try again");
+            throw retryable(
+                    Notice.of("The alarm was not cleared. No member was defragmented.")
+                            .withDetail("The compaction may not have completed: " + e.getMessage()),
+                    List.of());
         }
     }
 
-    /** Returns when the local member has deleted the history from its file. */
+    /** Blocks until the local member has removed the compacted revisions from its database file. */
     private void compact(long revision) throws EtcdException {
         try {
             deps.localMember().compact(revision, COMPACT_TIMEOUT);
         } catch (EtcdException e) {
-            // Somebody else has compacted it meanwhile, which is just as good.
+            // A concurrent compaction by another client is equally good.
             if (e.kind() != EtcdException.Kind.COMPACTED) {
                 throw e;
             }
@@ -261,13 +275,13 @@ final class NospaceOperation extends Operation {
 
     // ---- defragment ----
 
-    /** @return how many members were defragmented */
-    private int defragmentAll(long compactRevision) throws OperationAbortedException, InterruptedException {
+    /** Defragments the voters one at a time, and returns how many were not skipped. */
+    private int defragmentAll() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.DEFRAGMENT, "defragmenting the members one at a time");
         Set<MemberId> visited = new HashSet<>();
         int defragmented = 0;
         while (true) {
-            // The leader may change meanwhile, so the order is determined each time.
+            // Recompute the order for each member, because the leader may change.
             Optional<MemberObservation> next = votersLeaderLast(recheckGates(defragmented)).stream()
                     .filter(observation ->
                             !visited.contains(observation.member().id()))
@@ -275,55 +289,57 @@ final class NospaceOperation extends Operation {
             if (next.isEmpty()) {
                 return defragmented;
             }
-            if (defragment(next.get(), compactRevision, defragmented)) {
+            if (defragment(next.get(), defragmented)) {
                 defragmented++;
             }
             visited.add(next.get().member().id());
         }
     }
 
-    /** Returns false if the member is skipped. */
-    private boolean defragment(MemberObservation observation, long compactRevision, int defragmented)
+    /** Defragments one member, and returns false if it was skipped. */
+    private boolean defragment(MemberObservation observation, int defragmented)
             throws OperationAbortedException, InterruptedException {
         String label = observation.member().label();
         EtcdConnection member = deps.connections().get(observation.endpoint().orElseThrow());
         MemberStatus status = observation.status().orElseThrow();
         long before = status.dbSize();
-        String error;
+        Optional<String> error;
         long after;
         try {
             awaitCompacted(member);
-            // That can take minutes, and another member may have failed meanwhile.
+            // Waiting can take minutes, during which another member may have failed.
             ClusterView cluster = recheckGates(defragmented);
             MemberObservation compactedMember = cluster.observation(
                             observation.member().id())
-                    .orElseThrow(
-                            () -> OperationAbortedException.incomplete(label + " has left the cluster; try again"));
+                    .orElseThrow(() ->
+                            retryable(notCleared(label + " was removed from the cluster.", defragmented), List.of()));
             GateView diskSpace = checkDiskSpace(compactedMember, cluster);
             if (shouldSkip(compactedMember, diskSpace)) {
                 return false;
             }
             error = DefragmentOperation.defragment(member, label, status, run);
-            awaitAllHealthy(label, error);
+            awaitAllHealthy(label, error, defragmented);
             after = member.status(CALL_TIMEOUT).dbSize();
         } catch (EtcdException e) {
-            throw OperationAbortedException.incomplete("the size of the backend file of " + label
-                    + " could not be read; no other member is defragmented: " + e.getMessage());
+            throw retryable(
+                    notCleared(
+                            "Cannot read the size of the database file of " + label + ": " + e.getMessage(),
+                            defragmented),
+                    List.of());
         }
-        if (!error.isEmpty() && after >= before) {
-            throw OperationAbortedException.incomplete(
-                    label + " was not defragmented, and no other member will be: " + error);
+        if (error.isPresent() && after >= before) {
+            throw retryable(notCleared("Cannot defragment " + label + ": " + error.get(), defragmented), List.of());
         }
-        run.reportProgress(label + " is healthy again: its backend file went from " + FileSize.format(before) + " to "
-                + FileSize.format(after));
-        requireHeadroom(label, before, after, compactRevision);
+        run.reportProgress(label + " is healthy again (" + FileSize.format(before) + " before, "
+                + FileSize.format(after) + " after)");
+        requireHeadroom(label, before, after, defragmented + 1);
         return true;
     }
 
     /**
-     * A member that has been defragmented is skipped, so two operations on two nodes arrive at the same member rather
-     * than at two. So is one without room: each agent can measure its own disk, so repeating the command on that
-     * member's host always makes progress.
+     * Returns whether to skip a member, and reports why. Skipping members that are already defragmented makes
+     * concurrent operations on two nodes converge on the same member. Members without enough disk space are skipped
+     * too: each agent can measure its own disk, so repeating the command on that member's host always makes progress.
      */
     private boolean shouldSkip(MemberObservation member, GateView diskSpace) {
         MemberStatus status = member.status().orElseThrow();
@@ -331,7 +347,7 @@ final class NospaceOperation extends Operation {
         boolean fits = quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());
         boolean unnecessary = diskSpace.passed() ? fits && !hasFreePages : fits || (quota.isEmpty() && !hasFreePages);
         if (unnecessary) {
-            run.reportProgress(member.member().label() + " is skipped: its backend file does not have to shrink");
+            run.reportProgress("skipped: " + member.member().label() + " does not need defragmentation");
         } else if (!diskSpace.passed()) {
             run.reportProgress("skipped: " + diskSpace.evidence());
             diskSpaceFailures.add(diskSpace);
@@ -343,65 +359,66 @@ final class NospaceOperation extends Operation {
         return size <= limit - limit / HEADROOM_DIVISOR;
     }
 
-    /** The agents cannot restart members under the alarm, because the restart lock needs a new lease. */
-    private String raiseQuota(long dbSize) {
+    /** Adds the steps to raise the quota manually. Agents cannot restart members during the alarm, because the restart lock needs a new lease. */
+    private Notice withQuotaSteps(Notice notice, long dbSize) {
         long suggested = 2 * Math.max(dbSize, quota.orElse(0));
-        return "raise the quota: set ETCD_QUOTA_BACKEND_BYTES=" + suggested
-                + " (quota-backend-bytes) in etcd's settings on every host; on one host at a time, run systemctl restart "
-                + deps.unit().name()
-                + " and wait until etcd-agentctl members shows all as healthy; then: etcd-agentctl alarms clear";
+        return notice.withDetail("To raise the quota, set ETCD_QUOTA_BACKEND_BYTES=" + suggested
+                        + " (quota-backend-bytes) in etcd's settings on every host.")
+                .withNext(
+                        "After raising the quota, run on one host at a time",
+                        "systemctl restart " + deps.unit().name())
+                .withNext("After each restart, wait until all members are healthy", "etcd-agentctl members")
+                .withNext(RETRY);
     }
 
     /**
-     * The other members delete old revisions in the background, and a file that is rewritten before they have finished
-     * stays too large. The size in use may be reported too high until something is written, so this only waits until it
-     * no longer changes.
+     * Waits until the member has finished compacting in the background, because defragmenting earlier would leave its
+     * file too large. The size in use can be overstated until the next write, so this only waits for it to stop
+     * changing.
      */
     private void awaitCompacted(EtcdConnection member) throws EtcdException, InterruptedException {
-        Deadline deadline = deps.time().after(COMPACT_TIMEOUT);
-        long previousInUse = -1;
-        while (!deadline.isExpired()) {
+        AtomicLong previousInUse = new AtomicLong(-1);
+        run.poller(COMPACTION_POLL_INTERVAL).await(deps.time().after(COMPACT_TIMEOUT), () -> {
             long inUse = member.status(CALL_TIMEOUT).dbSizeInUse();
-            if (inUse == previousInUse) {
-                return;
-            }
-            previousInUse = inUse;
-            run.sleep(COMPACTION_POLL_INTERVAL);
+            return previousInUse.getAndSet(inUse) == inUse;
+        });
+    }
+
+    private void awaitAllHealthy(String label, Optional<String> error, int defragmented)
+            throws OperationAbortedException, InterruptedException {
+        List<GateView> failedGates = run.poller(POLL_INTERVAL)
+                .poll(deps.time().after(deps.verifyTimeout()), this::checkHealthGates, List::isEmpty);
+        if (!failedGates.isEmpty()) {
+            String cause = "The cluster is not healthy " + deps.verifyTimeout().toSeconds()
+                    + " s after the defragmentation of " + label + ".";
+            throw retryable(DefragmentOperation.withRequestError(notCleared(cause, defragmented), error), failedGates);
         }
     }
 
-    private void awaitAllHealthy(String label, String error) throws OperationAbortedException, InterruptedException {
-        Deadline deadline = deps.time().after(deps.verifyTimeout());
-        while (true) {
-            List<GateView> failedGates = failedGates(deps.cluster()).stream()
-                    .filter(gate -> gate.is(GateId.CLUSTER_REACHABLE) || gate.is(GateId.ALL_MEMBERS_HEALTHY))
-                    .toList();
-            if (failedGates.isEmpty()) {
-                return;
-            }
-            if (deadline.isExpired()) {
-                throw OperationAbortedException.incomplete((error.isEmpty() ? "" : error + "; ") + label
-                        + " was told to defragment, but not all members are healthy after "
-                        + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(failedGates)
-                        + "; no other member is defragmented");
-            }
+    /** Returns the failed health gates, and reports them as progress. */
+    private List<GateView> checkHealthGates() {
+        List<GateView> failedGates = failedGates(deps.cluster()).stream()
+                .filter(gate -> gate.is(GateId.CLUSTER_REACHABLE) || gate.is(GateId.ALL_MEMBERS_HEALTHY))
+                .toList();
+        if (!failedGates.isEmpty()) {
             run.events().reportWaiting(failedGates);
-            run.sleep(POLL_INTERVAL);
         }
+        return failedGates;
     }
 
-    /** Defragmenting makes a member unavailable, so the others are left alone if the first one gained too little. */
-    private void requireHeadroom(String label, long before, long after, long compactRevision)
+    /** Fails if too little space was freed, so that the remaining members are not made unavailable for nothing. */
+    private void requireHeadroom(String label, long before, long after, int defragmented)
             throws OperationAbortedException {
         long limit = quota.orElse(before);
         if (!hasHeadroom(after, limit)) {
-            throw OperationAbortedException.incomplete(
-                    "the history before revision " + compactRevision + " is gone and " + label
-                            + " was defragmented, but it still uses "
-                            + FileSize.format(after) + " of " + FileSize.format(limit)
-                            + ": no other member is defragmented. Delete keys that are not needed, which etcd allows"
-                            + " despite the alarm (list them: etcdctl get --prefix --keys-only --limit 1000 PREFIX;"
-                            + " then: etcdctl del --prefix PREFIX), and try again. Or " + raiseQuota(after));
+            Notice notice = notCleared(
+                            label + " still uses " + FileSize.format(after) + " of " + FileSize.format(limit)
+                                    + " after defragmentation.",
+                            defragmented)
+                    .withDetail("Delete unneeded keys, which etcd allows during the alarm, or raise the quota.")
+                    .withNext("To list keys", "etcdctl get --prefix --keys-only --limit 1000 PREFIX")
+                    .withNext("To delete them", "etcdctl del --prefix PREFIX");
+            throw OperationAbortedException.incomplete(withQuotaSteps(notice, after), List.of());
         }
     }
 
@@ -409,37 +426,38 @@ final class NospaceOperation extends Operation {
 
     private OperationResult disarm(ClusterView cluster, long before, long compactRevision)
             throws OperationAbortedException {
-        run.enterPhase(Phase.CLEANUP, "disarming the alarms, and trying a write at every member");
+        run.enterPhase(Phase.CLEANUP, "disarming the alarms and testing a write on every member");
         try {
             for (Alarm alarm : cluster.alarms()) {
-                etcd.call(CALL_TIMEOUT, (member, deadline) -> {
-                    member.disarm(alarm, deadline);
+                etcd.call(CALL_TIMEOUT, (member, timeout) -> {
+                    member.disarm(alarm, timeout);
                     return alarm;
                 });
             }
             for (MemberObservation observation : votersLeaderLast(cluster)) {
-                // A member whose file is too large refuses the write and raises the alarm again.
+                // A member whose file is still too large rejects the write and raises the alarm again.
                 EtcdConnection member =
                         deps.connections().get(observation.endpoint().orElseThrow());
                 member.commit(Transaction.begin().put(probeKey, ""), CALL_TIMEOUT);
                 member.commit(Transaction.begin().delete(probeKey), CALL_TIMEOUT);
             }
         } catch (EtcdException e) {
-            throw OperationAbortedException.incomplete("the alarm was disarmed, but not every member accepts writes: "
-                    + e.getMessage() + "; see: etcd-agentctl alarms");
+            throw OperationAbortedException.incomplete(
+                    Notice.of("The alarm was disarmed, but not all members accept writes.")
+                            .withDetail(e.getMessage())
+                            .withNext("To check the alarms", "etcd-agentctl alarms"),
+                    List.of());
         }
         long after = totalSize(cluster);
+        Notice notice = Notice.of("The alarm was cleared. All members accept writes again.")
+                .withDetail("The database files shrank from " + FileSize.format(before) + " to "
+                        + FileSize.format(after) + " in total.")
+                .withDetail("The history was compacted up to revision " + compactRevision + ".")
+                .withDetail(
+                        "To prevent a recurrence, find the client that writes the most, and check --auto-compaction-retention.");
         return run.finish(
-                "every member accepts writes again",
+                "all test writes succeeded",
                 () -> {},
-                OperationResult.of(
-                                OperationState.SUCCEEDED,
-                                "every member accepts writes again: the backend files went from "
-                                        + FileSize.format(before) + " to "
-                                        + FileSize.format(after) + " in total, and the history before revision "
-                                        + compactRevision
-                                        + " is gone; to keep them from filling up again, find out what writes so much, and"
-                                        + " check the automatic compaction (--auto-compaction-retention)")
-                        .withSpace(new DbSizeChange(before, after)));
+                OperationResult.of(OperationState.SUCCEEDED, notice).withSpace(new DbSizeChange(before, after)));
     }
 }

@@ -11,27 +11,25 @@ import java.time.Duration;
 import java.util.Comparator;
 import java.util.Optional;
 
-/** Compares a member's keys with those of another one, by their hashes at one revision. */
+/** Compares the key-value data of two members by their hashes at the same revision. */
 final class DataComparison {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
 
-    /** The result of a comparison. */
     sealed interface ComparisonResult {
 
         /**
-         * Both have the same keys.
+         * Both members have the same data.
          *
-         * @param peer the member that it was compared with, for operators
+         * @param peer the label of the other member
          */
         record Equal(long revision, String peer) implements ComparisonResult {}
 
-        /** The hashes differ at the same revision, with the history compacted to the same revision. */
+        /** The hashes differ although both the revision and the compact revision are the same. */
         record Mismatch(String message) implements ComparisonResult {}
 
         /**
-         * The data could not be compared this time, for instance because a member lagged behind or had just compacted
-         * its history.
+         * The data could not be compared, for example because a member was lagging or had just compacted its history.
          */
         record Inconclusive(String reason) implements ComparisonResult {}
     }
@@ -39,9 +37,8 @@ final class DataComparison {
     private DataComparison() {}
 
     /**
-     * Compares the member with another healthy voter, which takes minutes if they have gigabytes. A member applies no
-     * writes while it hashes its keys, and a leader renews no leases either, so that they expire. So the leader is
-     * asked only if there is no other.
+     * Compares the member with another healthy voter, which can take minutes for a large database. Hashing blocks
+     * writes on a member, and on the leader it also blocks lease renewals, so the leader is used only as a last resort.
      */
     static ComparisonResult compare(MemberId member, ClusterView cluster, EtcdConnections connections) {
         Optional<MemberObservation> local = cluster.observation(member).filter(MemberObservation::isHealthy);
@@ -51,7 +48,7 @@ final class DataComparison {
                         && cluster.isHealthy(observation.member()))
                 .min(Comparator.comparing(MemberObservation::isLeader));
         if (local.isEmpty() || peer.isEmpty()) {
-            return new ComparisonResult.Inconclusive("not all members answer");
+            return new ComparisonResult.Inconclusive("the new member or all other voters are unhealthy");
         }
         String localLabel = local.get().member().label();
         String peerLabel = peer.get().member().label();
@@ -60,13 +57,12 @@ final class DataComparison {
             KvHash localHash = hash(local.get(), revision, connections);
             KvHash peerHash = hash(peer.get(), revision, connections);
             if (!localHash.isComparableTo(peerHash)) {
-                return new ComparisonResult.Inconclusive(peerLabel + " has compacted its history to another revision");
+                return new ComparisonResult.Inconclusive(peerLabel + " has a different compact revision");
             }
             return localHash.hash() == peerHash.hash()
                     ? new ComparisonResult.Equal(revision, peerLabel)
-                    : new ComparisonResult.Mismatch(
-                            "at revision " + revision + " the keys of " + localLabel + " have the hash "
-                                    + localHash.hash() + ", but those of " + peerLabel + " have " + peerHash.hash());
+                    : new ComparisonResult.Mismatch("At revision " + revision + ", " + localLabel + " has hash "
+                            + localHash.hash() + ", but " + peerLabel + " has hash " + peerHash.hash() + ".");
         } catch (EtcdException e) {
             return new ComparisonResult.Inconclusive(e.getMessage());
         }

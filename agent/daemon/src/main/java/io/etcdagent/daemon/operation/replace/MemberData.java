@@ -23,25 +23,26 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The data of this node's member, which a recovery moves aside and never deletes, and the snapshots that a recovery
- * takes first and keeps.
+ * Manages the files of a recovery: the data directory of the local member, which is moved aside but never deleted, and
+ * the snapshot that is taken beforehand.
  */
 public class MemberData {
 
     private static final Logger log = LoggerFactory.getLogger(MemberData.class);
 
-    /** Room for two segments of the WAL, for which etcd reserves 64 MB each, and as much again to work in. */
+    /** Two WAL segments of 64 MB each, plus the same amount as working space. */
     static final long MARGIN_BYTES = 256L << 20;
 
+    private static final String UNKNOWN_DIRECTORY = "cannot determine etcd's data directory";
     private final Optional<DataDirectory> directory;
     private final Path stateDirectory;
     private final Time time;
 
     /**
-     * Changes nothing yet.
+     * Creates an instance without accessing the disk.
      *
-     * @param directory empty if etcd's settings are not known
-     * @param stateDirectory an existing directory; snapshots are kept in {@code snapshots} there
+     * @param directory etcd's data directory, or empty if etcd's settings are unavailable
+     * @param stateDirectory an existing directory, in whose subdirectory {@code snapshots} the snapshots are stored
      */
     public MemberData(Optional<DataDirectory> directory, Path stateDirectory, Time time) {
         this.directory = directory;
@@ -50,16 +51,15 @@ public class MemberData {
     }
 
     /**
-     * Whether the data can be moved aside, and whether there is room for the data of a new member. Changes nothing.
+     * Checks whether the data can be moved aside and whether there is enough space for a new member. Changes nothing.
      *
-     * @param deadId the member whose data it is, in hexadecimal
-     * @param maxDbSize the size of the largest backend file of the others, in bytes
+     * @param deadId the hexadecimal ID of the member that owns the data
+     * @param maxDbSize the size of the largest database file of the other members, in bytes
      */
     public DataState check(String deadId, long maxDbSize) {
         if (directory.isEmpty()) {
             return new DataState.Immovable(
-                    "the data directory of this node's etcd is not known",
-                    "See what was found: etcd-agent --check-config");
+                    UNKNOWN_DIRECTORY, "To see the detected settings, run: etcd-agent --check-config");
         }
         String plan;
         try {
@@ -68,37 +68,36 @@ public class MemberData {
                     .collect(Collectors.joining(", "));
         } catch (IOException e) {
             return new DataState.Immovable(
-                    String.valueOf(e.getMessage()), "Once that is fixed, check again: etcd-agentctl recover --dry-run");
+                    String.valueOf(e.getMessage()), "After fixing this, run: etcd-agentctl recover --dry-run");
         }
         try {
             long snapshotFree = Files.getFileStore(stateDirectory).getUsableSpace();
             long dataFree = directory.get().usableSpace();
-            // Volumes of one pool are different devices and still share their free space.
+            // Volumes in the same storage pool are different devices but share their free space.
             boolean shared = directory.get().isOnSameDevice(stateDirectory) || snapshotFree == dataFree;
-            // A quarter more, because the others keep growing meanwhile.
+            // Add 25% because the database keeps growing during the recovery.
             long needed = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (shared ? maxDbSize : 0);
             return new DataState.Movable(
                     plan.isEmpty() ? "no data" : plan, dataFree, needed, snapshotFree, maxDbSize + (MARGIN_BYTES >> 4));
         } catch (IOException e) {
-            return new DataState.Immovable("the free space could not be read: " + e, "See: df -h");
+            return new DataState.Immovable(
+                    "cannot determine the free disk space: " + e, "To check the disks, run: df -h");
         }
     }
 
     /**
-     * Moves the data aside. What was moved already for the same member and time stays as it is.
+     * Moves the data aside. Idempotent for the same member and timestamp.
      *
-     * @return the directories that are kept; none if there was no data
-     * @throws IOException with a message for operators
+     * @return the directories that now hold the old data, or an empty list if there was none
      */
     public List<Path> moveAside(String deadId, Instant timestamp) throws IOException {
-        DataDirectory dataDirectory =
-                directory.orElseThrow(() -> new IOException("the data directory of this node's etcd is not known"));
+        DataDirectory dataDirectory = directory.orElseThrow(() -> new IOException(UNKNOWN_DIRECTORY));
         List<Rename> plan = dataDirectory.plan(deadId, timestamp);
         dataDirectory.moveAside(plan);
         return existingTargets(plan);
     }
 
-    /** What was moved aside for that member and time. */
+    /** Returns the directories that {@link #moveAside} created for the member and timestamp. */
     public List<Path> findMovedAside(String deadId, Instant timestamp) {
         try {
             return directory.isPresent() ? existingTargets(directory.get().plan(deadId, timestamp)) : List.of();
@@ -111,28 +110,28 @@ public class MemberData {
         return renames.stream().map(Rename::to).filter(Files::exists).toList();
     }
 
-    /** The command that deletes the old data, for an operator to copy. */
+    /** Returns a shell command that deletes the given directories. */
     static String deleteCommand(List<Path> paths) {
         return "rm -r -- "
                 + paths.stream().map(path -> ShellWords.quote(path.toString())).collect(Collectors.joining(" "));
     }
 
-    /** The current size of the data in bytes, as far as it can be read. It grows while a new member copies its data. */
+    /** Returns the current size of the data, or 0 if it cannot be read. */
     public long sizeBytes() {
         try {
             return directory.isPresent() ? directory.get().sizeInBytes() : 0;
         } catch (IOException | UncheckedIOException e) {
-            // Files may disappear while they are counted; the next count is soon.
-            log.debug("the size of the data could not be read", e);
+            // Files may disappear during the scan. The caller polls again shortly.
+            log.debug("Cannot read the size of the data directory", e);
             return 0;
         }
     }
 
     /**
-     * Takes a snapshot of a member, verifies it, and keeps it where only the agent's user can read it.
+     * Takes and verifies a snapshot of a member, and stores it where only the agent's user can read it.
      *
-     * @param name of its file, without the extension
-     * @param onProgress called whenever more data has arrived
+     * @param name the file name without its extension
+     * @param onProgress called whenever data is received
      */
     public VerifiedSnapshot takeSnapshot(EtcdConnection member, String name, Runnable onProgress)
             throws SnapshotException {
@@ -144,7 +143,7 @@ public class MemberData {
             }
             deletePartialSnapshots(snapshots);
         } catch (IOException e) {
-            throw new SnapshotException("no snapshot can be saved in " + snapshots + ": " + e, e);
+            throw new SnapshotException("Cannot save a snapshot in " + snapshots + ": " + e, e);
         }
         return new SnapshotFile(snapshotPath(name)).take(member, onProgress);
     }
@@ -154,8 +153,8 @@ public class MemberData {
     }
 
     /**
-     * Deletes incomplete snapshots of an agent that died. Each operation uses its own file name, so nothing would
-     * overwrite them.
+     * Deletes the partial snapshots of a crashed agent. Each operation uses its own file name, so they would never be
+     * overwritten.
      */
     private static void deletePartialSnapshots(Path snapshots) throws IOException {
         try (DirectoryStream<Path> files = Files.newDirectoryStream(snapshots, "*.part")) {

@@ -6,9 +6,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.ConfiguredMember;
-import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.MemberStart;
 import io.etcdagent.daemon.operation.OperationResult;
@@ -18,9 +16,11 @@ import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
 import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
@@ -36,17 +36,16 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
 /**
- * The part of a recovery that cannot be undone: the dead member is removed from the cluster, and a new one takes its
- * place and copies its data from the others. Every step first checks what has been done already, so that after a
- * restart the agent can continue at the phase in the journal:
+ * The irreversible part of a recovery: removes the dead member and adds a new one, which copies its data from the
+ * others. Every step is idempotent, so a restarted agent can resume at the phase in the checkpoint.
  *
  * <ul>
- *   <li>until {@link Phase#MOVE_ASIDE} is over, the disk holds the dead member's data; the settings for the join are
- *       written before the data is moved, so that an etcd without data never founds a cluster of its own;
- *   <li>from {@link Phase#ADD} on nothing is moved, because the data is now the new member's; the same applies in any
- *       phase once this node has a new member that has started, whoever added it;
- *   <li>an extra start, by the rescue timer or at a boot, does no harm in any phase: with the old data etcd is as dead
- *       as before, and without data it finds that it is not on the member list yet, and exits.
+ *   <li>Until {@link Phase#MOVE_ASIDE} completes, the disk holds the dead member's data. The join settings are written
+ *       before the data is moved, so that an etcd without data never bootstraps a new cluster.
+ *   <li>From {@link Phase#ADD} on, the data belongs to the new member and is never moved. The same applies in any phase
+ *       once this node has a new member that has started, regardless of who added it.
+ *   <li>An extra start by the rescue timer or at boot is harmless in any phase. With the old data etcd fails as before,
+ *       and without data it exits because it is not in the member list yet.
  * </ul>
  */
 final class MemberReplacement {
@@ -55,27 +54,38 @@ final class MemberReplacement {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
     private static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
 
-    private static final String GOES_ON = "; the disruption record stays, so no other member is stopped; this agent"
-            + " keeps trying to replace the member; see: etcd-agentctl status";
+    /** The phases of a replacement, in execution order. */
+    private static final List<Phase> PHASES = List.of(
+            Phase.REMOVE,
+            Phase.MOVE_ASIDE,
+            Phase.ADD,
+            Phase.START,
+            Phase.CATCH_UP,
+            Phase.PROMOTE,
+            Phase.VERIFY,
+            Phase.COMPARE,
+            Phase.CLEANUP);
 
-    private static final String HASH_COMMAND =
-            "etcdctl --command-timeout=10m endpoint hashkv --cluster, with one --rev for all";
+    private static final NextStep COMPARE_HASHES = new NextStep(
+            "To compare the hashes (add --rev to use one revision for all members)",
+            "etcdctl --command-timeout=10m endpoint hashkv --cluster");
 
-    /** Ends this attempt; another one continues. */
+    /** Thrown to end the current attempt. The engine resumes the recovery later. */
     private static final class RetryLaterException extends Exception {
 
         private static final long serialVersionUID = 1;
 
-        private final String message;
-
         RetryLaterException(String message) {
             super(message);
-            this.message = message;
+        }
+
+        RetryLaterException(String action, Exception cause) {
+            super(action + ": " + cause.getMessage(), cause);
         }
     }
 
+    /** An idempotent change to the cluster. */
     private interface Step {
-        /** Checks what is missing, and does it. */
         void run() throws EtcdException, RetryLaterException, InterruptedException;
     }
 
@@ -94,27 +104,26 @@ final class MemberReplacement {
         this.memberData = memberData;
     }
 
-    /** Begins the replacement, which passes the point of no return. */
+    /** Starts the replacement. This is the point of no return. */
     OperationResult start(ReplacementPlan plan) throws InterruptedException {
         setPlan(plan);
         try {
             run.advanceDurably(Phase.REMOVE, "removing the dead member from the cluster");
             run.takeOverRecord();
         } catch (OperationStoreException | CoordinationException e) {
-            // The plan may have been saved nevertheless. If not, nothing was changed, and crash recovery will find that
-            // out.
-            return unfinished("the plan for the replacement could not be saved: " + e.getMessage());
+            // The write may have succeeded anyway. If not, crash recovery finds that nothing was changed.
+            return unfinished("Cannot save the replacement plan: " + e.getMessage());
         }
         return resume();
     }
 
-    /** Continues at the phase in the journal. */
+    /** Continues at the phase in the checkpoint. */
     OperationResult resume() throws InterruptedException {
         try {
             startOverIfRemoved();
             if (isBefore(Phase.START)) {
-                // From the start on, only MemberStart arms it: an agent that cannot start etcd must let it elapse, and
-                // not put that off with every attempt.
+                // From the start phase on, only MemberStart arms the timer: an agent that cannot start etcd must let it
+                // elapse rather than postpone it with every attempt.
                 run.timerRenewal().arm();
             }
             if (isBefore(Phase.ADD) && !hasNewMemberStarted()) {
@@ -129,7 +138,7 @@ final class MemberReplacement {
                 }
             }
             if (isBefore(Phase.VERIFY)) {
-                // Written again in any case, because the members may have changed.
+                // Rewritten because the member list may have changed.
                 writeJoinSettings();
                 run.advance(Phase.START, "starting etcd without data");
                 MemberStart member = MemberStart.of(run);
@@ -141,7 +150,7 @@ final class MemberReplacement {
             }
             return verify();
         } catch (RetryLaterException e) {
-            return unfinished(e.message);
+            return unfinished(String.valueOf(e.getMessage()));
         }
     }
 
@@ -163,38 +172,36 @@ final class MemberReplacement {
     }
 
     private boolean isBefore(Phase phase) {
-        return run.checkpoint().phase().compareTo(phase) < 0;
+        return PHASES.indexOf(run.checkpoint().phase()) < PHASES.indexOf(phase);
     }
 
-    private static OperationResult unfinished(String message) {
-        return OperationResult.unfinished(message + GOES_ON, List.of());
+    private static OperationResult unfinished(String cause) {
+        return OperationResult.unfinished(Notice.of("Recovery is not finished.")
+                .withDetail(cause)
+                .withDetail("Other restarts are blocked while the agent retries.")
+                .withNext("To follow the progress", "etcd-agentctl status"));
     }
 
     // ---- remove the dead member and move its data ----
 
-    /**
-     * Starts over if somebody removed the new member. A removed member never comes back, and its etcd exits at each
-     * start, so another one has to take its place.
-     */
+    /** Starts over if the new member was removed externally. A removed member can never rejoin. */
     private void startOverIfRemoved() throws RetryLaterException, InterruptedException {
         if (isBefore(Phase.ADD) || !awaitContext().wasNewMemberRemoved(plan())) {
             return;
         }
         setPlan(plan().withAdded(null));
-        advanceDurably(
-                Phase.REMOVE,
-                "somebody removed " + run.node().label() + " while it was joining, so another member is added");
+        advanceDurably(Phase.REMOVE, run.node().label() + " was removed while joining, so a new member will be added");
     }
 
     /**
-     * Whether this node has a new member that has started already. An operator may have replaced the dead one by hand
-     * while this agent was down, or a boot may have started a learner that an earlier attempt had added. The recovery
-     * then goes on with that member.
+     * Returns whether this node already has a new member that has started, in which case the recovery continues with
+     * it. An operator may have replaced the dead member manually while the agent was down, or a reboot may have started
+     * the learner that a previous attempt added.
      */
     private boolean hasNewMemberStarted() throws RetryLaterException, InterruptedException {
         Optional<Member> started = awaitContext().newMember(plan()).filter(Member::isStarted);
         started.ifPresent(member -> run.reportProgress(
-                member.label() + " has already taken the place of the dead member, so its data stays where it is"));
+                member.label() + " has already replaced the dead member, so its data is left in place"));
         return started.isPresent();
     }
 
@@ -202,25 +209,25 @@ final class MemberReplacement {
         try {
             run.advanceDurably(phase, message);
         } catch (OperationStoreException e) {
-            throw new RetryLaterException(e.getMessage());
+            throw new RetryLaterException("Cannot enter phase " + phase.wireName(), e);
         }
     }
 
-    /** Removes the dead member. The gates were checked right before this, so the others can do without it. */
+    /** Removes the dead member. The caller has just checked the gates. */
     private void removeDeadMember() throws RetryLaterException, InterruptedException {
         ReplacementPlan plan = plan();
         try {
-            // A boot or the rescue timer may have started it again, with the old data.
+            // A reboot or the rescue timer may have started etcd with the old data.
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
-            throw new RetryLaterException("the dead etcd could not be stopped: " + e.getMessage());
+            throw new RetryLaterException("Cannot stop etcd", e);
         }
-        retry("the dead member is removed", () -> {
+        retry("remove the dead member", () -> {
             Optional<Member> dead = awaitContext().memberToRemove(plan);
             if (dead.isPresent()) {
                 etcd.call(
                         CALL_TIMEOUT,
-                        (member, deadline) -> member.removeMember(dead.get().id(), deadline));
+                        (member, timeout) -> member.removeMember(dead.get().id(), timeout));
             }
         });
     }
@@ -230,27 +237,30 @@ final class MemberReplacement {
         try {
             deps.unit().joinSettings().write(initialCluster);
         } catch (UnitException e) {
-            throw new RetryLaterException("etcd could not be told how to join: " + e.getMessage());
+            throw new RetryLaterException("Cannot write the join settings", e);
         }
     }
 
     private void moveDataAside() throws RetryLaterException {
         advanceDurably(Phase.MOVE_ASIDE, "moving the old data aside");
-        // If there is data although the old data was moved, an etcd that was started in between has written it.
+        // Data that exists after a previous move was written by an etcd that started in the meantime.
         boolean recreated = !oldData().isEmpty() && memberData.sizeBytes() > 0;
         try {
             List<Path> moved = memberData.moveAside(
                     run.checkpoint().memberId(), recreated ? OperationRun.nowInSeconds(deps.time()) : startedAt());
             run.reportProgress(
                     moved.isEmpty()
-                            ? "there was no data to move aside"
-                            : "kept: " + moved.stream().map(Path::toString).collect(Collectors.joining(", ")));
+                            ? "no data to move aside"
+                            : "moved the old data to "
+                                    + moved.stream().map(Path::toString).collect(Collectors.joining(", ")));
         } catch (IOException e) {
-            throw new RetryLaterException("the old data could not be moved aside: " + e.getMessage());
+            throw new RetryLaterException("Cannot move the old data aside", e);
         }
     }
 
-    /** The old data. Its name has the dead member's ID and the time at which this operation began. */
+    /**
+     * Returns the directories with the old data, which are named after the dead member and the start of the operation.
+     */
     private List<Path> oldData() {
         return memberData.findMovedAside(run.checkpoint().memberId(), startedAt());
     }
@@ -261,11 +271,11 @@ final class MemberReplacement {
 
     // ---- add the new member ----
 
-    /** @return the voters without which etcd refuses to add a member; empty once this node was added */
+    /** Adds this node to the cluster. Returns the down voters that prevent this, or an empty list on success. */
     private List<Member> addNewMember() throws RetryLaterException, InterruptedException {
         List<Member> downVoters = new ArrayList<>();
         advanceDurably(Phase.ADD, "adding this node to the cluster");
-        retry("this node is on the member list", () -> {
+        retry("add the new member", () -> {
             ReplacementContext context = awaitContext();
             Optional<Member> existing = context.newMember(plan());
             Member added;
@@ -275,7 +285,7 @@ final class MemberReplacement {
                 List<URI> urls = context.configured().peerUrls();
                 boolean asLearner = context.supportsLearners();
                 try {
-                    added = etcd.call(CALL_TIMEOUT, (member, deadline) -> member.addMember(urls, asLearner, deadline));
+                    added = etcd.call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
                 } catch (EtcdException e) {
                     downVoters.addAll(awaitContext().votersBlockingAdd(plan()));
                     if (downVoters.isEmpty()) {
@@ -287,38 +297,41 @@ final class MemberReplacement {
             setPlan(plan().withAdded(added.id().hex()));
             run.switchToMember(added.id());
             advanceDurably(
-                    Phase.ADD, "this node was added as " + run.node().label() + (added.learner() ? ", a learner" : ""));
+                    Phase.ADD, "added " + run.node().label() + (added.learner() ? " as a learner" : " as a voter"));
         });
         return downVoters;
     }
 
     /**
-     * Gives up the disruption record until the other voters are back or removed, because it would block their recovery.
-     * It protects nothing meanwhile: this node has no member, and the gates stop none while a voter is down.
+     * Releases the disruption record until the other voters are healthy or removed, because it would block their
+     * recovery. This is safe: this node has no member, and the gates prevent any stop while a voter is down.
      */
     private OperationResult suspend(List<Member> downVoters) throws RetryLaterException {
         run.timerRenewal().disarm();
         try {
             run.removeRecord();
         } catch (CoordinationException e) {
-            throw new RetryLaterException("the disruption record could not be removed: " + e.getMessage());
+            throw new RetryLaterException("Cannot remove the disruption record", e);
         }
-        return OperationResult.unfinished(describeSuspension(downVoters), List.of());
+        return OperationResult.unfinished(describeSuspension(run.id(), downVoters));
     }
 
-    static String describeSuspension(List<Member> downVoters) {
+    static Notice describeSuspension(String operationId, List<Member> downVoters) {
         String labels = downVoters.stream().map(Member::label).collect(Collectors.joining(", "));
-        return "the dead member is removed, but etcd adds no new one while another voter is down: " + labels
-                + ". This agent finishes the recovery as soon as that is resolved. Next, on the host of " + labels
-                + ": etcd-agentctl diagnose. If such a host is permanently gone: etcdctl member remove "
-                + downVoters.get(0).id().hex();
+        return Notice.of("Recovery " + operationId + " is suspended until " + labels + " is healthy or removed.")
+                .withDetail("The dead member was removed, but etcd does not add a member while another voter is down.")
+                .withDetail("The agent resumes the recovery automatically.")
+                .withNext("On the host of " + labels, "etcd-agentctl diagnose")
+                .withNext(
+                        "If that host is permanently lost",
+                        "etcdctl member remove " + downVoters.get(0).id().hex());
     }
 
     // ---- start the new member ----
 
-    /** Waits until the new member has caught up, although etcd would promote it with nine tenths of the log. */
+    /** Waits until the new member has fully caught up. etcd itself would allow the promotion at 90% of the log. */
     private void awaitCaughtUp(MemberStart member) throws RetryLaterException, InterruptedException {
-        run.advance(Phase.CATCH_UP, "waiting until it has caught up with the others");
+        run.advance(Phase.CATCH_UP, "waiting for the new member to catch up");
         CatchUp catchUp = new CatchUp(run.node().member());
         Deadline nextProgressReport = deps.time().after(PROGRESS_INTERVAL);
         Deadline deadline = newDeadline();
@@ -334,7 +347,8 @@ final class MemberReplacement {
             }
             if (deadline.isExpired()) {
                 throw new RetryLaterException(run.node().label() + " has made no progress for "
-                        + deps.verifyTimeout().toSeconds() + " s: " + progress.message() + lastLogLine());
+                        + deps.verifyTimeout().toSeconds() + " s: " + progress.message() + "."
+                        + lastLogLine().map(line -> " Last log line: " + line).orElse(""));
             }
             if (nextProgressReport.isExpired()) {
                 run.reportProgress(progress.message());
@@ -343,28 +357,25 @@ final class MemberReplacement {
         }
     }
 
-    /** The last line that etcd logged, which may say why it does not join. */
-    private String lastLogLine() {
+    private Optional<String> lastLogLine() {
         try {
-            return deps.unit().logTail(1).stream()
-                    .map(line -> "; etcd logged last: " + line)
-                    .collect(Collectors.joining());
+            return deps.unit().logTail(1).stream().findFirst();
         } catch (UnitException e) {
-            return "";
+            return Optional.empty();
         }
     }
 
     private void promote() throws RetryLaterException, InterruptedException {
         run.advance(Phase.PROMOTE, "promoting " + run.node().label() + " to a voter");
         MemberId id = run.node().member();
-        retry("it is a voter", () -> {
+        retry("promote the new member", () -> {
             Member entry = awaitContext()
                     .cluster()
                     .find(id)
                     .orElseThrow(() -> new RetryLaterException(
-                            run.node().label() + " is not on the member list any more: somebody removed it"));
+                            run.node().label() + " was removed from the cluster while joining."));
             if (entry.learner()) {
-                etcd.call(CALL_TIMEOUT, (member, deadline) -> member.promoteMember(id, deadline));
+                etcd.call(CALL_TIMEOUT, (member, timeout) -> member.promoteMember(id, timeout));
             }
         });
     }
@@ -373,63 +384,67 @@ final class MemberReplacement {
         run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> failedGates = MemberStart.of(run).startAndAwaitHealthy(newDeadline());
         if (!failedGates.isEmpty()) {
-            return OperationResult.unfinished(
-                    run.node().label() + " has joined, but is not healthy: " + Gate.summary(failedGates) + GOES_ON,
-                    failedGates);
+            return unfinished(run.node().label() + " has joined the cluster but is not healthy.")
+                    .withGates(failedGates);
         }
-        // A learner refuses to hash its keys.
-        return plan().staysLearner()
-                ? finish(
-                        OperationState.SUCCEEDED,
-                        " and is a learner, as that was; to make it a voter: etcdctl member promote "
-                                + run.node().member().hex())
-                : compareData();
+        if (!plan().staysLearner()) {
+            return compareData();
+        }
+        // The data is not compared, because a learner does not serve HashKV.
+        return finish(
+                OperationState.SUCCEEDED,
+                Notice.of(replacedMessage() + " and remains a learner.")
+                        .withNext(
+                                "To promote it",
+                                "etcdctl member promote " + run.node().member().hex()));
     }
 
     // ---- compare the data ----
 
-    /** If the data differs, no member can be restarted until a person has seen it. */
+    /** Compares the data with that of a peer. A mismatch blocks all restarts until an operator acknowledges it. */
     private OperationResult compareData() throws RetryLaterException, InterruptedException {
-        run.advance(Phase.COMPARE, "comparing its data with that of another member");
-        ComparisonResult outcome = compare();
-        if (outcome instanceof ComparisonResult.Equal equal) {
+        run.advance(Phase.COMPARE, "comparing the data with another member");
+        ComparisonResult result = compare();
+        Notice healthy = Notice.of(replacedMessage() + " and is healthy.");
+        if (result instanceof ComparisonResult.Equal equal) {
             return finish(
                     OperationState.SUCCEEDED,
-                    " and is healthy; at revision " + equal.revision() + " its keys have the same hash as those of "
-                            + equal.peer());
+                    healthy.withDetail(
+                            "Its data matches that of " + equal.peer() + " at revision " + equal.revision() + "."));
         }
         MemberStart member = MemberStart.of(run);
-        if (outcome instanceof ComparisonResult.Inconclusive unknown) {
-            // It may have died while it read its whole file for the first time.
+        if (result instanceof ComparisonResult.Inconclusive inconclusive) {
+            // etcd may have crashed during the first full scan of its database file.
             List<GateView> failedGates = member.startAndAwaitHealthy(newDeadline());
             if (!failedGates.isEmpty()) {
-                return OperationResult.unfinished(
-                        run.node().label() + " is no longer healthy: " + Gate.summary(failedGates) + GOES_ON,
-                        failedGates);
+                return unfinished(run.node().label() + " is no longer healthy.").withGates(failedGates);
             }
             return finish(
                     OperationState.SUCCEEDED,
-                    " and is healthy, but its keys could not be compared with those of another member: "
-                            + unknown.reason() + "; to compare them by hand: " + HASH_COMMAND);
+                    healthy.withDetail("Cannot compare its data with another member: " + inconclusive.reason())
+                            .withNext(COMPARE_HASHES));
         }
-        String difference = ((ComparisonResult.Mismatch) outcome).message();
+        String mismatch = ((ComparisonResult.Mismatch) result).message();
+        Notice waiting = Notice.of("Data mismatch. " + mismatch)
+                .withDetail("Restarts are blocked. Find the cause before restarting or removing any member.")
+                .withNext(COMPARE_HASHES)
+                .withNext("To accept the mismatch and allow restarts", "etcd-agentctl cancel " + run.id());
         awaitingAcknowledgement = true;
         while (!acknowledged) {
-            run.reportProgress(difference + "; find out why before you restart or remove any member: " + HASH_COMMAND
-                    + "; until then the disruption record blocks all restarts; to keep all members as they are and"
-                    + " allow restarts again: etcd-agentctl cancel "
-                    + run.id());
+            run.reportProgress(waiting.text());
             member.ensureRunning();
             run.sleep(PROGRESS_INTERVAL);
         }
         return finish(
                 OperationState.FAILED,
-                ", but its data differs from that of the others, which was accepted: " + difference);
+                Notice.of(replacedMessage() + ", but its data differs from that of the other members.")
+                        .withDetail(mismatch)
+                        .withDetail("An operator acknowledged the mismatch."));
     }
 
     /**
-     * Compares the data, again if necessary, until the time is up. The members apply no writes while they hash their
-     * keys, so they get as much time in between.
+     * Compares the data, retrying inconclusive results until the deadline. Hashing blocks writes, so the delay between
+     * attempts is as long as the previous attempt.
      */
     private ComparisonResult compare() throws RetryLaterException, InterruptedException {
         MemberId member = run.node().member();
@@ -440,30 +455,33 @@ final class MemberReplacement {
             CompletableFuture<ComparisonResult> future = new CompletableFuture<>();
             run.callWithHeartbeat(
                     "compare", () -> future.complete(DataComparison.compare(member, cluster, deps.connections())));
-            ComparisonResult outcome = future.join();
-            if (!(outcome instanceof ComparisonResult.Inconclusive unknown) || deadline.isExpired()) {
-                return outcome;
+            ComparisonResult result = future.join();
+            if (!(result instanceof ComparisonResult.Inconclusive inconclusive) || deadline.isExpired()) {
+                return result;
             }
-            run.reportProgress("trying again: " + unknown.reason());
-            Deadline next = deps.time().after(Duration.ofNanos(deps.time().nanos() - startNanos));
+            run.reportProgress("retrying: " + inconclusive.reason());
+            Deadline nextAttempt =
+                    deps.time().after(Duration.ofNanos(deps.time().nanos() - startNanos));
             do {
-                sleep();
-            } while (!next.isExpired());
+                sleep(POLL_INTERVAL);
+            } while (!nextAttempt.isExpired());
         }
     }
 
-    private OperationResult finish(OperationState state, String outcome) {
+    private String replacedMessage() {
+        return run.node().label() + " has replaced "
+                + plan().removed().map(id -> "member " + id.hex()).orElse("a previously removed member");
+    }
+
+    private OperationResult finish(OperationState state, Notice outcome) {
         List<Path> oldData = oldData();
-        String message = run.node().label() + " has replaced "
-                + plan().removed().map(id -> "member " + id.hex()).orElse("a member that had already been removed")
-                + outcome
-                + oldData.stream()
-                        .map(path -> "; the old data is kept: " + path)
-                        .collect(Collectors.joining())
-                + "; the snapshot taken before is kept: " + memberData.snapshotPath(run.id())
-                + (oldData.isEmpty()
-                        ? ""
-                        : "; when you no longer need the old data: " + MemberData.deleteCommand(oldData));
+        Notice notice = outcome.withDetails(oldData.stream()
+                        .map(path -> "The old data is kept in " + path)
+                        .toList())
+                .withDetail("A snapshot from before the recovery is kept in " + memberData.snapshotPath(run.id()));
+        if (!oldData.isEmpty()) {
+            notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldData));
+        }
         return run.finish(
                 "removing the join settings, the rescue timer and the disruption record",
                 () -> {
@@ -471,104 +489,56 @@ final class MemberReplacement {
                     deps.unit().rescueTimer().disarm();
                     run.removeRecord();
                 },
-                OperationResult.of(state, message));
+                OperationResult.of(state, notice));
     }
 
-    // ---- repeat until done ----
+    // ---- retries ----
 
-    /**
-     * Repeats a step until etcd has done it. If the answer to a call was lost, the next attempt sees whether it took
-     * effect.
-     */
+    /** Repeats a step until it succeeds. If a response is lost, the next attempt sees whether the call took effect. */
     private void retry(String action, Step step) throws RetryLaterException, InterruptedException {
-        Deadline deadline = newDeadline();
-        while (true) {
-            try {
-                step.run();
-                return;
-            } catch (EtcdException e) {
-                run.reportProgress("trying again: " + e.getMessage());
-                if (deadline.isExpired()) {
-                    throw new RetryLaterException(
-                            "timed out after " + deps.verifyTimeout().toSeconds() + " s of waiting until " + action
-                                    + ": " + e.getMessage());
-                }
-            }
-            sleep();
+        Optional<EtcdException> error = poller().poll(newDeadline(), () -> attempt(step), Optional::isEmpty);
+        if (error.isPresent()) {
+            throw new RetryLaterException(
+                    "Cannot " + action + " within " + deps.verifyTimeout().toSeconds() + " s", error.get());
         }
     }
 
-    /** This node's member, and the cluster as the others see it now, confirmed by a quorum. */
+    private Optional<EtcdException> attempt(Step step) throws RetryLaterException, InterruptedException {
+        try {
+            step.run();
+            return Optional.empty();
+        } catch (EtcdException e) {
+            run.reportProgress("retrying: " + e.getMessage());
+            return Optional.of(e);
+        }
+    }
+
+    /** Waits for a member list that a quorum has confirmed. */
     private ReplacementContext awaitContext() throws RetryLaterException, InterruptedException {
-        Deadline deadline = newDeadline();
-        while (true) {
-            ClusterView cluster = deps.cluster();
-            Optional<ConfiguredMember> configured = deps.configured().get();
-            if (configured.isPresent() && cluster.members().isPresent() && !cluster.isListStale()) {
-                return new ReplacementContext(configured.get(), cluster);
-            }
-            if (deadline.isExpired()) {
-                throw new RetryLaterException("the other members return no member list that a quorum confirms");
-            }
-            sleep();
-        }
+        return poller().pollUntilPresent(newDeadline(), this::observeContext)
+                .orElseThrow(() -> new RetryLaterException("Cannot read the member list through a quorum."));
     }
 
-    /** The deadline for a step that makes no progress. */
+    private Optional<ReplacementContext> observeContext() {
+        ClusterView cluster = deps.cluster();
+        Optional<ConfiguredMember> configured = deps.configured().get();
+        return configured.isPresent() && cluster.members().isPresent() && !cluster.isListStale()
+                ? Optional.of(new ReplacementContext(configured.get(), cluster))
+                : Optional.empty();
+    }
+
+    /** Returns the deadline by which a step must make progress. */
     private Deadline newDeadline() {
         return deps.time().after(deps.verifyTimeout());
     }
 
-    /** Waits before the next look, and keeps the rescue timer from starting etcd meanwhile. */
-    private void sleep() throws InterruptedException {
-        run.timerRenewal().renewIfDue();
-        run.sleep(POLL_INTERVAL);
+    private Poller poller() {
+        return Poller.of(this::sleep, POLL_INTERVAL);
     }
 
-    /**
-     * How far a joining member has caught up. It is done when it has applied what the leader had committed when the
-     * member first answered. Waiting for later writes, too, could take forever.
-     */
-    static final class CatchUp {
-
-        /**
-         * One look.
-         *
-         * @param progressed whether it made progress since the last look
-         * @param message the progress, for operators
-         */
-        record Progress(boolean done, boolean progressed, String message) {}
-
-        private final MemberId id;
-        private Optional<Long> targetIndex = Optional.empty();
-        private long appliedIndex = -1;
-        private long maxBytes = -1;
-
-        CatchUp(MemberId id) {
-            this.id = id;
-        }
-
-        /**
-         * @param dataBytes how much data the member has on its disk; nothing else grows while it receives a snapshot
-         */
-        Progress update(ClusterView cluster, long dataBytes) {
-            boolean progressed = dataBytes > maxBytes;
-            maxBytes = Math.max(maxBytes, dataBytes);
-            String memberData = "; it has " + FileSize.format(dataBytes) + " of data";
-            Optional<MemberStatus> localStatus =
-                    cluster.status(id).filter(status -> status.memberId().equals(id));
-            if (localStatus.isEmpty()) {
-                return new Progress(false, progressed, "it does not answer yet" + memberData);
-            }
-            targetIndex = targetIndex.or(cluster::leaderCommitIndex);
-            progressed |= localStatus.get().raftAppliedIndex() > appliedIndex;
-            appliedIndex = localStatus.get().raftAppliedIndex();
-            return new Progress(
-                    targetIndex.filter(index -> appliedIndex >= index).isPresent(),
-                    progressed,
-                    "it has applied " + appliedIndex + " of "
-                            + targetIndex.map(String::valueOf).orElse("an unknown number of") + " entries"
-                            + memberData);
-        }
+    /** Sleeps, and renews the rescue timer so that it does not start etcd in the meantime. */
+    private void sleep(Duration duration) throws InterruptedException {
+        run.timerRenewal().renewIfDue();
+        run.sleep(duration);
     }
 }

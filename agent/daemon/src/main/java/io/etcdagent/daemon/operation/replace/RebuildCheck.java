@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyPage;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.ConfiguredMember;
@@ -37,7 +38,7 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** Collects the evidence for the gates of one rebuild: from the members, the high-water marks, and this disk. */
+/** Collects the evidence for the rebuild gates from the members, the high-water marks and the local disk. */
 public final class RebuildCheck {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
@@ -45,27 +46,27 @@ public final class RebuildCheck {
     private static final int MAX_PAGE_BYTES = 1 << 20;
 
     /**
-     * What a rebuild was asked to do.
+     * The parameters of a rebuild request.
      *
-     * @param backup absent for the member's own data
-     * @param cluster the name with which the operator confirmed it
+     * @param backup the backup to restore, or null to use the local member's data
+     * @param cluster the cluster name that the operator gave as confirmation
      */
     @Json
     public record RebuildParameters(
             @Nullable String backup, @Nullable String cluster, boolean dryRun) {}
 
     /**
-     * What was known about the local member before the rebuild stopped it.
+     * The state of the local member before the rebuild stopped it.
      *
-     * @param revision 0 if it reported none
-     * @param appliedIndex 0 if it reported none
+     * @param revision the member's revision, or 0 if it reported none
+     * @param appliedIndex the member's applied index, or 0 if it reported none
      */
     @Json
     public record PreStopState(boolean aliveVoter, long revision, long appliedIndex) {}
 
     record RebuildEvidence(RebuildContext context, PreStopState preStopState) {
 
-        /** The highest revision that this node knows the cluster to have reached. */
+        /** Returns the highest revision that the cluster is known to have reached. */
         long maxRevision() {
             long maxPeerRevision = context.peers().stream()
                     .mapToLong(peer -> peer.revision().orElse(0))
@@ -79,7 +80,7 @@ public final class RebuildCheck {
 
     private final Dependencies deps;
     private final RestoredData restoredData;
-    private final OtherClusters clusters;
+    private final OtherClusters otherClusters;
     private final Function<ClusterId, HighWater> highWaters;
     private final String probeKey;
 
@@ -91,13 +92,13 @@ public final class RebuildCheck {
             String probeKey) {
         this.deps = deps;
         this.restoredData = restoredData;
-        this.clusters = otherClusters;
+        this.otherClusters = otherClusters;
         this.highWaters = highWaters;
         this.probeKey = probeKey;
     }
 
     /**
-     * Asks all members and reads the whole WAL, which can take long.
+     * Queries all members and reads the whole WAL, which can be slow.
      *
      * @param preStopState empty until the rebuild has stopped etcd
      */
@@ -106,7 +107,7 @@ public final class RebuildCheck {
         Optional<String> backup = Optional.ofNullable(parameters.backup());
         HealthObservation observation = deps.freshLook().get();
         ClusterView cluster = observation.cluster();
-        Map<URI, MemberList> otherClusters = clusters.scan();
+        Map<URI, MemberList> conflictingClusters = otherClusters.scan();
         HighWater highWater = cluster.members()
                 .map(list -> highWaters.apply(list.clusterId()))
                 .orElse(HighWater.NONE);
@@ -120,7 +121,8 @@ public final class RebuildCheck {
                 .orElse(localData.memberIds());
         boolean sameCluster = belongsToCluster(source, memberIds);
 
-        // Entries that changed no key leave the consistent index behind. A member's revision shows that there were any.
+        // Entries that change no key do not advance the consistent index. If the revisions are equal, the source also
+        // covers everything that the member has applied.
         long sourceIndex = source.index();
         long clusterIndex = Math.max(Math.max(highWater.index(), cluster.maxCommitIndex()), local.appliedIndex());
         if (sameCluster && local.revision() == source.revision()) {
@@ -137,7 +139,7 @@ public final class RebuildCheck {
                     long committed = Math.max(sourceIndex, wal.commitIndex());
                     walState = new WalState.Backlog(
                             wal.count(sourceIndex, committed), wal.count(committed, wal.lastIndex()));
-                    // The gate wal-applied covers the entries up to here.
+                    // The wal-applied gate covers the entries up to this index.
                     sourceIndex = committed;
                 }
                 sourceIndex = wal.unchangedUpTo(sourceIndex, highWater.term());
@@ -149,7 +151,9 @@ public final class RebuildCheck {
         return new RebuildEvidence(
                 new RebuildContext(
                         observation,
-                        otherClusters.isEmpty() ? Optional.empty() : Optional.of(OtherClusters.describe(otherClusters)),
+                        conflictingClusters.isEmpty()
+                                ? Optional.empty()
+                                : Optional.of(OtherClusters.describe(conflictingClusters)),
                         peers,
                         new LocalState(local.aliveVoter(), positive(localRevision)),
                         source,
@@ -162,12 +166,12 @@ public final class RebuildCheck {
                 local);
     }
 
-    /** A backend file has no cluster ID, but a rebuild gives every member a new ID. */
+    /** Compares member IDs, which a rebuild always changes, because a database file contains no cluster ID. */
     private static boolean belongsToCluster(DataSource data, Set<String> memberIds) {
         return memberIds.isEmpty() || !Collections.disjoint(data.memberIds(), memberIds);
     }
 
-    /** etcd's default token is the same on every cluster, so it confirms nothing. */
+    /** Returns the name that the operator must confirm. etcd's default token is not used, because it is not unique. */
     private String clusterName(ClusterView cluster) {
         return restoredData
                 .clusterToken()
@@ -180,14 +184,17 @@ public final class RebuildCheck {
         ClusterView cluster = observation.cluster();
         Optional<MemberObservation> member = cluster.localId().flatMap(cluster::observation);
         Optional<MemberStatus> status = member.flatMap(MemberObservation::status);
+        boolean aliveVoter;
+        if (member.isPresent()) {
+            aliveVoter = member.get().liveness() == Liveness.ALIVE
+                    && !member.get().member().learner();
+        } else {
+            boolean unitRunning =
+                    observation.unit().isPresent() && !observation.unit().get().isDown();
+            aliveVoter = cluster.members().isEmpty() && unitRunning;
+        }
         return new PreStopState(
-                member.map(local -> local.liveness() == Liveness.ALIVE
-                                && !local.member().learner())
-                        .orElseGet(() -> cluster.members().isEmpty()
-                                && observation
-                                        .unit()
-                                        .filter(unit -> !unit.isDown())
-                                        .isPresent()),
+                aliveVoter,
                 member.map(this::revision).orElse(0L),
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L));
     }
@@ -196,9 +203,9 @@ public final class RebuildCheck {
         if (cluster.members().isEmpty()) {
             return restoredData.configuredPeerUrls().stream().map(this::probe).toList();
         }
+        MemberId localId = cluster.localId().orElse(null);
         return cluster.observations().stream()
-                .filter(peer ->
-                        !cluster.localId().equals(Optional.of(peer.member().id())))
+                .filter(peer -> !peer.member().id().equals(localId))
                 .map(peer -> new Peer(
                         peer.member().label(),
                         !peer.member().learner(),
@@ -219,7 +226,7 @@ public final class RebuildCheck {
         return new Peer(peerUrl.toString(), true, liveness, OptionalLong.empty(), OptionalLong.empty());
     }
 
-    /** The revision of a member, read without a quorum; 0 if it reports none. */
+    /** Reads the revision of a member without a quorum, and returns 0 if that fails. */
     private long revision(MemberObservation member) {
         if (member.status().isEmpty()) {
             return 0;
@@ -236,7 +243,7 @@ public final class RebuildCheck {
                     .map(KeyPage::revision)
                     .orElse(0L);
         } catch (EtcdException e) {
-            // A login needs a quorum. The member's commit index is compared in any case.
+            // Authentication needs a quorum. The member's commit index is still compared.
             return 0;
         }
     }

@@ -29,12 +29,12 @@ import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.net.URI;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -42,23 +42,21 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Makes a new cluster of this node alone, from its own data or from a backup, when the quorum of the old one is lost
- * for good. Then the other nodes join it, each by a {@link RecoverOperation}.
+ * Creates a new single-member cluster from the local data or from a backup after a permanent loss of quorum. The other
+ * nodes then join it with a {@link RecoverOperation}.
  *
- * <p>Lock and record need a quorum, so this operation uses neither. Nothing prevents a second rebuild on a node that
- * this one cannot see, or the return of the old quorum. So the new cluster has its own ID, and members of two clusters
- * never accept each other's data. {@link OtherClusters} keeps checking on every node, and reports if there are two
- * clusters.
+ * <p>The restart lock and the disruption record need a quorum, so this operation uses neither. Nothing prevents a
+ * second rebuild on an unreachable node, or the return of the old quorum. The new cluster therefore gets a new ID, so
+ * that members of different clusters never accept each other's data, and {@link OtherClusters} reports such a split on
+ * every node.
  *
- * <p>The point of no return is the first rename, in {@link Phase#MOVE_ASIDE}. Right before it the gates are checked
- * again, also by a restarted agent, and until then any failure leaves the unit and the data as they were. After it the
- * rebuild only goes forward.
+ * <p>The point of no return is the first rename in {@link Phase#MOVE_ASIDE}. The gates are checked again immediately
+ * before it, including after an agent restart. Until then, a failure leaves the unit and the data unchanged.
  */
 final class RebuildOperation extends Operation {
 
@@ -67,9 +65,10 @@ final class RebuildOperation extends Operation {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
 
-    private static final String NO_BUMP_WARNING = "The installed restore program cannot bump the revision (it can since"
-            + " etcd 3.4.27 and 3.5.10), so revisions may repeat: restart every client that watches etcd, such as"
-            + " kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
+    private static final String NO_BUMP_WARNING =
+            "Revisions may repeat, because the installed restore tool cannot bump the revision"
+                    + " (requires etcd 3.4.27 or 3.5.10). Restart every client that watches etcd, such as"
+                    + " kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
     private final ReplacementProcedure procedure;
     private final RebuildCheck check;
@@ -77,15 +76,15 @@ final class RebuildOperation extends Operation {
     private final OtherClusters otherClusters;
     private final String rebuildKey;
 
-    /** Those of the request. A resumed rebuild has them in its manifest. */
+    /** The parameters of the request. A resumed rebuild reads them from its manifest instead. */
     private final RebuildParameters parameters = new RebuildParameters(
             run.request().backup(), run.request().cluster(), run.request().dryRun());
 
-    /** The backup to restore; empty for the member's own data. */
+    /** The backup to restore, or empty to use the local member's data. */
     private final Optional<String> backup = Optional.ofNullable(parameters.backup());
 
-    /** What is wrong with the data; empty also until it is checked. */
-    private Optional<String> corruption = Optional.empty();
+    /** The first corruption in the source data, or null if there is none or the data has not been checked yet. */
+    private @Nullable String corruption;
 
     RebuildOperation(
             OperationRun run,
@@ -117,21 +116,21 @@ final class RebuildOperation extends Operation {
             restoredData.deleteStaged();
             OperationResult result = procedure.undo(run, e);
             if (resumed && !result.unfinished()) {
-                // An earlier process of the agent may have armed it.
+                // A previous agent process may have armed the timer.
                 run.timerRenewal().disarm();
             }
             return result;
         } catch (UnitException | IOException | OperationStoreException e) {
-            return unfinished(e.getMessage());
+            return unfinished(RestoredData.describe(e));
         }
     }
 
-    private static OperationResult unfinished(@Nullable String reason) {
+    private static OperationResult unfinished(String cause) {
         return OperationResult.unfinished(
-                "the cluster is not rebuilt yet, and this agent keeps trying: " + reason, List.of());
+                Notice.of("Rebuild is not finished. The agent keeps retrying.").withDetail(cause));
     }
 
-    // ---- before anything is changed ----
+    // ---- before the point of no return ----
 
     private void prepare() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "checking the gates");
@@ -140,8 +139,8 @@ final class RebuildOperation extends Operation {
         evidence.context().peers().forEach(peer -> run.reportProgress(peer.describe()));
         long revision = 0;
         if (backup.isPresent()) {
-            // A backup that cannot be restored must not cost a stop. Restoring can take long, so the quorum may be
-            // back.
+            // Restore first, so that a bad backup does not cause a stop. This can be slow, so check again whether the
+            // quorum has returned.
             revision = restore(evidence);
             evidence = requireGates(parameters, Optional.empty());
         }
@@ -149,8 +148,8 @@ final class RebuildOperation extends Operation {
         try {
             List<String> fingerprint = restoredData.fingerprint();
             if (backup.isEmpty()) {
-                run.callWithHeartbeat("check", () -> corruption = restoredData.findCorruption(backup));
-                // Only now is the backend final.
+                checkIntegrity();
+                // The database file is final only after the stop.
                 evidence = requireGates(parameters, Optional.of(evidence.preStopState()));
                 revision = restore(evidence);
             }
@@ -162,32 +161,38 @@ final class RebuildOperation extends Operation {
                     evidence.context().lag().sourceIndex().orElse(0),
                     revision));
         } catch (IOException e) {
-            throw OperationAbortedException.failed(RestoredData.describe(e) + "; " + run.nothingDone());
+            throw OperationAbortedException.failed(
+                    Notice.of("Cannot stage the new data: " + RestoredData.describe(e)), e);
         }
-        run.enterPhase(Phase.MOVE_ASIDE, "checking the gates again, then putting the new data in place");
+        run.enterPhase(Phase.MOVE_ASIDE, "rechecking the gates and installing the new data");
     }
 
     private void checkBackup() throws InterruptedException {
-        // The gate data-source reports a backup that cannot be opened.
+        // The data-source gate reports a backup that cannot be opened.
         if (backup.isPresent() && restoredData.source(backup).isReadable()) {
-            run.callWithHeartbeat("check", () -> corruption = restoredData.findCorruption(backup));
+            checkIntegrity();
         }
     }
 
+    private void checkIntegrity() throws InterruptedException {
+        run.callWithHeartbeat(
+                "check", () -> corruption = restoredData.findCorruption(backup).orElse(null));
+    }
+
     private void stopEtcd() throws OperationAbortedException {
-        run.enterPhase(Phase.STOP, "stopping etcd, which first writes all that it has to its database");
+        run.enterPhase(Phase.STOP, "stopping etcd to flush its database file");
         if (!run.wasKeptDown()) {
-            // Restoring can take an hour. If this agent dies meanwhile, etcd is started with its old data.
+            // The restore can take an hour. If the agent dies during it, the timer starts etcd with its old data.
             run.timerRenewal().arm();
         }
         try {
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
-            throw OperationAbortedException.failed("etcd could not be stopped; nothing was changed: " + e.getMessage());
+            throw OperationAbortedException.failed("Cannot stop etcd", e);
         }
     }
 
-    /** Stages the new data, and returns its revision. */
+    /** Stages the new data and returns its revision. */
     private long restore(RebuildEvidence evidence) throws OperationAbortedException, InterruptedException {
         DataSource source = evidence.context().source();
         run.reportProgress("restoring " + source.description() + "; " + describeLoss(evidence));
@@ -197,7 +202,7 @@ final class RebuildOperation extends Operation {
         try {
             run.callWithHeartbeat("restore", () -> revision.set(restoredData.restore(backup, run.id(), bump)));
         } catch (IOException e) {
-            throw OperationAbortedException.failed(e.getMessage() + "; " + run.nothingDone());
+            throw OperationAbortedException.failed(e);
         }
         return revision.get();
     }
@@ -205,15 +210,15 @@ final class RebuildOperation extends Operation {
     private static String describeLoss(RebuildEvidence evidence) {
         long entries = evidence.context().lag().entries()
                 + (evidence.context().wal() instanceof WalState.Backlog backlog ? backlog.committed() : 0);
-        return "everything written later is lost" + (entries == 0 ? "" : ", at least " + entries + " entries");
+        return "all later writes are lost" + (entries == 0 ? "" : " (at least " + entries + " entries)");
     }
 
-    /** Any amount of time may have passed since the copy was made, and the agent may have been restarted. */
+    /** Checks that the staged data is still current. It may be arbitrarily old if the agent was restarted. */
     private void checkBeforeRename()
             throws OperationAbortedException, UnitException, IOException, InterruptedException {
         RebuildManifest manifest = restoredData
                 .readManifest()
-                .orElseThrow(() -> OperationAbortedException.failed("the restored data is gone; " + run.nothingDone()));
+                .orElseThrow(() -> OperationAbortedException.failed("The staged data is missing."));
         requireNoStartSince(manifest);
         requireGates(manifest.parameters(), Optional.of(manifest.preStopState()));
         deps.unit().rescueTimer().disarm();
@@ -225,8 +230,8 @@ final class RebuildOperation extends Operation {
             throws OperationAbortedException, UnitException, IOException {
         if (!deps.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
             throw OperationAbortedException.failed(
-                    "etcd has run since the new data was made, and may have accepted writes; " + run.nothingDone()
-                            + "; see whether a rebuild is still needed: etcd-agentctl health");
+                    Notice.of("etcd was started after the new data was staged and may have accepted writes.")
+                            .withNext("To check whether a rebuild is still needed", "etcd-agentctl health"));
         }
     }
 
@@ -235,8 +240,7 @@ final class RebuildOperation extends Operation {
         RebuildEvidence evidence = collectEvidence(requested, preStopState);
         List<GateView> failedGates = Gate.failed(checkGates(evidence));
         if (!failedGates.isEmpty()) {
-            throw OperationAbortedException.refused(
-                    "the cluster was not rebuilt: blocked by " + Gate.summary(failedGates), failedGates);
+            throw OperationAbortedException.refused(failedGates);
         }
         return evidence;
     }
@@ -244,7 +248,9 @@ final class RebuildOperation extends Operation {
     private RebuildEvidence collectEvidence(RebuildParameters requested, Optional<PreStopState> preStopState)
             throws InterruptedException {
         CompletableFuture<RebuildEvidence> evidence = new CompletableFuture<>();
-        run.callWithHeartbeat("check", () -> evidence.complete(check.collect(requested, preStopState, corruption)));
+        run.callWithHeartbeat(
+                "check",
+                () -> evidence.complete(check.collect(requested, preStopState, Optional.ofNullable(corruption))));
         return evidence.join();
     }
 
@@ -257,87 +263,93 @@ final class RebuildOperation extends Operation {
 
     // ---- past the point of no return ----
 
-    /** Every step can be repeated, because the agent may have been restarted after any of them. */
+    /** Installs the new data and starts etcd. Every step is idempotent, because the agent may restart at any point. */
     private OperationResult createCluster()
             throws UnitException, IOException, OperationStoreException, InterruptedException {
         if (!run.checkpoint().hasReachedStart()) {
-            // For a moment there is no data, and an etcd that started then would begin a new WAL. A boot may have
-            // started it already.
+            // An etcd that starts between the renames would create a new WAL, so disarm the timer. A reboot may already
+            // have started etcd.
             deps.unit().rescueTimer().disarm();
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
             restoredData.install(oldDataSuffix());
-            // Armed before the journal is written, which may take long or fail on a bad disk.
+            // Arm the timer before writing the checkpoint, which may hang or fail on a bad disk.
             run.timerRenewal().arm();
             run.advanceDurably(Phase.START, "starting etcd as the only member of a new cluster");
         }
         deps.starter().startOrFail();
-        // Only after the start: an agent that cannot start etcd must let the timer elapse.
+        // Renew the timer only after the start: an agent that cannot start etcd must let it elapse.
         run.timerRenewal().ensureStarted();
         Deadline deadline = deps.time().after(deps.verifyTimeout());
         joinNewCluster(deadline);
         run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> failedGates = MemberStart.of(run).startAndAwaitHealthy(deadline);
         if (!failedGates.isEmpty()) {
-            return OperationResult.unfinished(
-                    run.node().label() + " is a cluster of its own, but not healthy yet: " + Gate.summary(failedGates)
-                            + "; this agent keeps trying",
-                    failedGates);
+            return unfinished(run.node().label() + " has formed a new cluster but is not healthy yet.")
+                    .withGates(failedGates);
         }
         Map<URI, MemberList> conflictingClusters = otherClusters.scan();
         Optional<RebuildManifest> manifest = restoredData.readManifest();
         manifest.ifPresent(this::writeRebuildRecord);
-        String outcome = describeOutcome(manifest);
+        OperationResult result = buildResult(manifest, conflictingClusters);
         return run.finish(
-                "removing the rescue timer and what the old cluster has left",
+                "removing the rescue timer and the state of the old cluster",
                 () -> {
                     deps.unit().rescueTimer().disarm();
                     deps.unit().joinSettings().clear();
                     removeOldRecord();
                     restoredData.deleteStaged();
                 },
-                conflictingClusters.isEmpty()
-                        ? OperationResult.of(
-                                OperationState.SUCCEEDED,
-                                outcome + " Keep the lost hosts off, or their etcd disabled: together they could serve"
-                                        + " the old cluster again. Stop etcd on all other hosts, then let them join"
-                                        + " one at a time: "
-                                        + OtherClusters.joinCommand(
-                                                deps.unit().manualCommands().unit()))
-                        : OperationResult.of(
-                                OperationState.FAILED,
-                                outcome + " But there is another cluster, "
-                                        + OtherClusters.describe(conflictingClusters)
-                                        + ", and clients may write to both. Decide which one stays, stop etcd on all"
-                                        + " hosts of the other, then let them join one at a time: "
-                                        + OtherClusters.joinCommand(
-                                                deps.unit().manualCommands().unit())));
+                result);
     }
 
-    /** @param manifest empty if the agent was restarted during the final cleanup */
-    private String describeOutcome(Optional<RebuildManifest> manifest) throws IOException {
-        List<Path> oldData = restoredData.findMovedAside(oldDataSuffix());
-        return run.node().label() + " is the first member of the new cluster "
-                + run.node().cluster().hex() + "."
-                + manifest.map(staged -> staged.revision() > staged.sourceRevision()
-                                ? " Its revision was bumped from " + staged.sourceRevision() + " to "
-                                        + staged.revision() + ", so watching clients resynchronize without a restart."
-                                : " " + NO_BUMP_WARNING)
-                        .orElse("")
-                + (oldData.isEmpty()
-                        ? ""
-                        : oldData.stream()
-                                .map(Path::toString)
-                                .collect(Collectors.joining(", ", " The old data is kept in ", ".")));
+    /** Builds the final result. The manifest is absent if the agent was restarted during the cleanup. */
+    private OperationResult buildResult(Optional<RebuildManifest> manifest, Map<URI, MemberList> conflictingClusters)
+            throws IOException {
+        String summary = run.node().label() + " is the first member of the new cluster "
+                + run.node().cluster().hex();
+        List<String> details = new ArrayList<>();
+        manifest.map(RebuildOperation::describeRevision).ifPresent(details::add);
+        restoredData.findMovedAside(oldDataSuffix()).forEach(path -> details.add("The old data is kept in " + path));
+        String joinCommand =
+                OtherClusters.joinCommand(deps.unit().manualCommands().unit());
+        if (conflictingClusters.isEmpty()) {
+            return OperationResult.of(
+                    OperationState.SUCCEEDED,
+                    Notice.of(summary + ".")
+                            .withDetails(details)
+                            .withDetail(
+                                    "Keep the lost hosts powered off or their etcd disabled: together they could revive the old cluster.")
+                            .withNext("Stop etcd on all other hosts, then run on one host at a time", joinCommand));
+        }
+        return OperationResult.of(
+                OperationState.FAILED,
+                Notice.of(summary + ", but another cluster is running.")
+                        .withDetail("Clients may also write to " + OtherClusters.describe(conflictingClusters)
+                                + ". Decide which cluster to keep.")
+                        .withDetails(details)
+                        .withNext(
+                                "Stop etcd on all hosts of the other cluster, then run on one of them at a time",
+                                joinCommand));
     }
 
-    /** A failure, for example because of a restored NOSPACE alarm, only costs joining nodes their comparison. */
+    private static String describeRevision(RebuildManifest manifest) {
+        return manifest.revision() > manifest.sourceRevision()
+                ? "The revision was bumped from " + manifest.sourceRevision() + " to " + manifest.revision()
+                        + ", so watching clients resynchronize without a restart."
+                : NO_BUMP_WARNING;
+    }
+
+    /**
+     * Writes the record on a best-effort basis. If that fails, for example under a restored NOSPACE alarm, joining
+     * nodes merely cannot tell whether their data is newer.
+     */
     private void writeRebuildRecord(RebuildManifest manifest) {
         RebuildRecord record =
                 new RebuildRecord(run.node().cluster().hex(), manifest.sourceRevision(), manifest.sourceIndex());
         try {
             deps.localMember().commit(Transaction.begin().put(rebuildKey, VersionedJson.write(record)), CALL_TIMEOUT);
         } catch (EtcdException e) {
-            log.warn("cannot write {}: {}", rebuildKey, e.getMessage());
+            log.warn("Cannot write {}: {}", rebuildKey, e.getMessage());
         }
     }
 
@@ -345,33 +357,35 @@ final class RebuildOperation extends Operation {
         return "removed-" + run.id();
     }
 
-    /** Waits until etcd serves. From then on this agent belongs to the new cluster. */
+    /** Waits until etcd serves reads, then switches this agent to the new cluster. */
     private void joinNewCluster(Deadline deadline) throws IOException, InterruptedException {
-        while (true) {
-            try {
-                EtcdConnection member = deps.localMember();
-                member.linearizableRead(CALL_TIMEOUT);
-                MemberList members = member.members(CALL_TIMEOUT);
-                run.setMember(members.clusterId(), member.status(CALL_TIMEOUT).memberId());
-                otherClusters.moveTo(members);
-                return;
-            } catch (EtcdException e) {
-                if (deadline.isExpired()) {
-                    throw new IOException("etcd does not serve: " + e.getMessage(), e);
-                }
-            }
-            run.sleep(POLL_INTERVAL);
+        Optional<EtcdException> error =
+                run.poller(POLL_INTERVAL).poll(deadline, this::tryJoinNewCluster, Optional::isEmpty);
+        if (error.isPresent()) {
+            throw new IOException("etcd is not serving reads: " + error.get().getMessage(), error.get());
+        }
+    }
+
+    private Optional<EtcdException> tryJoinNewCluster() {
+        try {
+            EtcdConnection member = deps.localMember();
+            member.linearizableRead(CALL_TIMEOUT);
+            MemberList members = member.members(CALL_TIMEOUT);
+            run.setMember(members.clusterId(), member.status(CALL_TIMEOUT).memberId());
+            otherClusters.moveTo(members);
+            return Optional.empty();
+        } catch (EtcdException e) {
+            return Optional.of(e);
         }
     }
 
     /**
-     * If a member was down on purpose in the old cluster, its record came with the data, and nobody else would remove
-     * it.
+     * Removes a disruption record of the old cluster that was restored with the data. No other agent would remove it.
      */
     private void removeOldRecord() throws CoordinationException {
         Optional<DisruptionRecord.StoredDisruption> stale = deps.record()
                 .read()
-                .filter(standing -> !standing.disruption()
+                .filter(stored -> !stored.disruption()
                         .clusterId()
                         .equals(run.node().cluster().hex()));
         if (stale.isPresent()) {
@@ -381,14 +395,14 @@ final class RebuildOperation extends Operation {
 
     // ---- dry run ----
 
-    /** Checks the gates, and reports what each member has and what would be done. */
+    /** Checks the gates and reports the state of each member and the planned steps. */
     @Override
     protected OperationResult dryRun() {
         try {
             return reportPlan();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return OperationResult.of(OperationState.CANCELED, "dry run: interrupted");
+            return OperationResult.of(OperationState.CANCELED, "The dry run was interrupted.");
         }
     }
 
@@ -407,12 +421,15 @@ final class RebuildOperation extends Operation {
             try {
                 events.reportProgress(
                         restoredData.canBumpRevision()
-                                ? "would bump the revision and mark it compacted, so that watching clients resynchronize"
+                                ? "would bump the revision and mark it as compacted, so that watching clients resynchronize"
                                 : NO_BUMP_WARNING);
             } catch (IOException e) {
-                return OperationResult.of(OperationState.FAILED, "dry run: " + e.getMessage(), gates);
+                return OperationResult.of(
+                                OperationState.FAILED,
+                                Notice.of("Dry run failed.").withDetail(RestoredData.describe(e)))
+                        .withGates(gates);
             }
-            events.enterPhase(Phase.MOVE_ASIDE, "would put that in place; any old data is kept");
+            events.enterPhase(Phase.MOVE_ASIDE, "would install the restored data and keep the old data");
             events.enterPhase(Phase.START, "would start etcd as the only member of a new cluster");
         }
         return dryRunResult(gates);

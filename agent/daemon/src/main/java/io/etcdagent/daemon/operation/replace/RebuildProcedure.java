@@ -18,6 +18,7 @@ import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.util.Optional;
@@ -102,10 +103,12 @@ public final class RebuildProcedure extends ReplacementProcedure {
             return Optional.empty();
         } catch (EtcdException e) {
             // If the restored data is corrupt, etcd never serves it, so another rebuild must still be accepted.
-            return Optional.of(new PendingWork.MemberUnhealthy("rebuild " + checkpoint.operationId()
-                    + " waits until etcd serves the new data: " + e.getMessage()
-                    + "; see why it does not: etcd-agentctl diagnose; to use other data: etcd-agentctl rebuild"
-                    + " --backup FILE"));
+            return Optional.of(new PendingWork.MemberUnhealthy(
+                    Notice.of("Rebuild " + checkpoint.operationId() + " is waiting for etcd to serve the new data.")
+                            .withDetail(e.getMessage())
+                            .withNext("To find the cause", "etcd-agentctl diagnose")
+                            .withNext("To rebuild from other data", "etcd-agentctl rebuild --backup FILE")
+                            .text()));
         }
     }
 }

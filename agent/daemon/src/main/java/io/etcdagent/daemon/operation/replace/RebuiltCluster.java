@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.ConfiguredMember.Membership;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
@@ -20,7 +21,10 @@ import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What a recovery needs to know if the cluster that it joins was rebuilt on another node. */
+/**
+ * Detects that a recovery is joining a cluster that was rebuilt on another node, and what that means for the local
+ * data.
+ */
 final class RebuiltCluster {
 
     private static final Logger log = LoggerFactory.getLogger(RebuiltCluster.class);
@@ -37,21 +41,21 @@ final class RebuiltCluster {
     }
 
     /**
-     * Whether this node is no member of the cluster, and has no data of it. This also recognizes a rebuilt cluster that
-     * the agent belongs to already, because it had lost its own state.
+     * Returns whether this node is not a member of the cluster and has none of its data. This also detects a rebuilt
+     * cluster that the agent has already switched to after losing its own state.
      */
     boolean isLocalNodeExcluded(ClusterView cluster) {
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             return false;
         }
         MemberList list = cluster.members().get();
-        return deps.configured()
-                        .get()
-                        .filter(configured -> configured.findIn(list) instanceof Membership.Removed)
-                        .isPresent()
-                && (hasDataOfOtherCluster(cluster)
-                        || (restoredData.localClusterId().isEmpty()
-                                && readRecord(cluster).isPresent()));
+        Optional<ConfiguredMember> configured = deps.configured().get();
+        if (configured.isEmpty() || !(configured.get().findIn(list) instanceof Membership.Removed)) {
+            return false;
+        }
+        return hasDataOfOtherCluster(cluster)
+                || (restoredData.localClusterId().isEmpty()
+                        && readRecord(cluster).isPresent());
     }
 
     private boolean hasDataOfOtherCluster(ClusterView cluster) {
@@ -60,16 +64,18 @@ final class RebuiltCluster {
     }
 
     /**
-     * However intact the local data is, the new cluster cannot use it. Without a record, no rebuild has made that cluster,
-     * so nobody has accepted the loss of this data: it may be an old snapshot that was restored by hand.
+     * Returns why the local data is unusable in the given cluster, even if it is intact. A cluster without a {@link
+     * RebuildRecord} may be an old snapshot that was restored manually, so no operator has accepted the loss of the
+     * local data yet.
      */
     FailureCause failureCause(ClusterView cluster) {
         if (readRecord(cluster).isEmpty() && hasDataOfOtherCluster(cluster)) {
             return new FailureCause.OperatorDecision(
                     DiagnosisId.CLUSTER_REPLACED.wireName(),
                     "Cluster " + cluster.members().orElseThrow().clusterId().hex()
-                            + " was not made by etcd-agentctl rebuild, and may lack writes that this node's data has.",
-                    "To keep this node's cluster, stop etcd on the hosts of the other one, then run here: etcd-agentctl start. To give up this node's data: etcd-agentctl recover --yes --override data-unusable --reason 'restored by hand'");
+                            + " was not created by etcd-agentctl rebuild and may lack writes that exist on this node.",
+                    "To keep this node's cluster, stop etcd on the hosts of the other cluster, then run here: etcd-agentctl start;"
+                            + " to discard this node's data, run: etcd-agentctl recover --yes --override data-unusable --reason 'restored manually'");
         }
         return new FailureCause.RepairedByRecovery(
                 DiagnosisId.CLUSTER_REBUILT.wireName(),
@@ -81,9 +87,8 @@ final class RebuiltCluster {
                                 .orElse(""));
     }
 
-    /** Says that the local data is, or may be, newer than what the rebuild took; empty if it is not. */
+    /** Returns a warning if the local data is or may be newer than the source of the rebuild. */
     Optional<String> newerDataWarning(ClusterView cluster) {
-
         DataSource local = restoredData.source(Optional.empty());
         if (!local.isReadable() || !hasDataOfOtherCluster(cluster)) {
             return Optional.empty();
@@ -91,26 +96,26 @@ final class RebuiltCluster {
         Optional<RebuildRecord> record = readRecord(cluster);
         if (record.isEmpty()) {
             return Optional.of("Cannot determine whether this node's old data (revision " + local.revision()
-                    + ") has writes that the cluster lacks; keep the old data.");
+                    + ") has writes that the cluster lacks. Keep the old data.");
         }
         long lostWrites = 0;
         try {
             WalWrites wal = restoredData.readWal();
             lostWrites = wal.count(record.get().index(), wal.commitIndex());
         } catch (IOException e) {
-            log.warn("only the revision of the old data is compared: {}", e.toString());
+            log.warn("Cannot read the WAL, comparing only the revision of the old data: {}", e.toString());
         }
         boolean newer = local.revision() > record.get().revision() || lostWrites > 0;
         return newer
-                ? Optional.of("WARNING: this node's old data is newer than what the rebuild took: revision "
-                        + local.revision() + " against " + record.get().revision()
-                        + (lostWrites > 0 ? ", up to " + lostWrites + " committed writes" : "")
-                        + ". The new cluster lacks them; keep the old data.")
+                ? Optional.of("WARNING: this node's old data (revision " + local.revision()
+                        + ") is newer than the source of the rebuild (revision "
+                        + record.get().revision() + "). The new cluster lacks "
+                        + (lostWrites > 0 ? "up to " + lostWrites + " committed writes" : "those writes")
+                        + ". Keep the old data.")
                 : Optional.empty();
     }
 
     private Optional<RebuildRecord> readRecord(ClusterView cluster) {
-
         String clusterId = cluster.members().orElseThrow().clusterId().hex();
         for (MemberObservation member : cluster.observations()) {
             if (!member.isHealthy() || member.member().learner()) {
@@ -124,7 +129,7 @@ final class RebuiltCluster {
                         : Optional.of(VersionedJson.read(stored.get().value(), RebuildRecord.class, rebuildKey))
                                 .filter(record -> record.clusterId().equals(clusterId));
             } catch (EtcdException | CoordinationException e) {
-                log.warn("cannot read {}: {}", rebuildKey, e.getMessage());
+                log.warn("Cannot read {}: {}", rebuildKey, e.getMessage());
             }
         }
         return Optional.empty();

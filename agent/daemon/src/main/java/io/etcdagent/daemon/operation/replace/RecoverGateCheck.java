@@ -125,7 +125,7 @@ final class RecoverGateCheck implements OperationGates {
         try {
             return deps.unit().joinSettings().blocker();
         } catch (UnitException e) {
-            return Optional.of("its unit could not be checked: " + e.getMessage());
+            return Optional.of("cannot read the unit: " + e.getMessage());
         }
     }
 
@@ -135,7 +135,7 @@ final class RecoverGateCheck implements OperationGates {
         }
         DiagnosisReport report = deps.diagnosis().apply(observation);
         return report.findings().isEmpty()
-                ? new FailureCause.Unknown(report.summary() + " Its log shows no known error.")
+                ? new FailureCause.Unknown(report.summary() + " etcd's log shows no known error.")
                 : toFailureCause(report.findings().get(0));
     }
 

@@ -24,6 +24,7 @@ import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -34,21 +35,16 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * Replaces the dead member of this node with a new one that copies its data from the others. Until the dead member is
- * removed nothing is changed, neither in the cluster nor on the disk, and any failure ends the recovery. From there on
- * it cannot be undone: {@link MemberReplacement} does the rest, and the agent continues after a restart.
+ * Replaces the dead local member with a new one that copies its data from the others. Until the dead member is removed,
+ * neither the cluster nor the disk is changed, and any failure aborts the recovery. {@link MemberReplacement} performs
+ * the remaining steps, which cannot be undone and are resumed after an agent restart.
  */
 final class RecoverOperation extends Operation {
 
-    /**
-     * How soon after the rescue timer was armed the point of no return must be passed. Stopping etcd may take half of
-     * that.
-     */
+    /** The maximum time from arming the rescue timer to the point of no return. Stopping etcd may take half of it. */
     private static final Duration COMMIT_TIMEOUT = Duration.ofMinutes(3);
 
-    /**
-     * The gates that must be open before the member is removed, regardless of the lock and of why the member is dead.
-     */
+    /** The gates that must pass before a resumed removal. They depend on neither the lock nor the diagnosis. */
     private static final Set<GateId> REMOVAL_GATES =
             Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_WITHOUT_ME, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
 
@@ -101,15 +97,15 @@ final class RecoverOperation extends Operation {
             takeSnapshot();
             writeOrReuseRecord();
             if (!run.wasKeptDown()) {
-                // Not armed if somebody stopped etcd on purpose, because the timer would start it if this agent died.
+                // If etcd was stopped deliberately, the timer must not start it when the agent dies.
                 stop.armRescueTimer(COMMIT_TIMEOUT);
             }
             run.recordInvocationId();
-            run.enterPhase(Phase.STOP, "making sure that the dead etcd stays down");
+            run.enterPhase(Phase.STOP, "ensuring that etcd is stopped");
             stop.recheck();
             stopEtcd();
             ReplacementPlan plan = plan();
-            // If the member was alive after all, it has just been stopped, so the gates are checked again.
+            // Check again, because the stop changes the cluster if the member was in fact alive.
             stop.recheckAndCommit();
             OperationResult result = replacement.start(plan);
             return warning.map(result::withDetail).orElse(result);
@@ -117,7 +113,7 @@ final class RecoverOperation extends Operation {
             OperationResult result = procedure.undo(run, e);
             stop.releaseLock();
             if (!result.unfinished()) {
-                // Otherwise crash recovery still has to remove the record from the rebuilt cluster.
+                // An unfinished undo stays in the rebuilt cluster, where crash recovery must still remove the record.
                 previousCluster.ifPresent(otherClusters::moveTo);
             }
             return result;
@@ -126,15 +122,14 @@ final class RecoverOperation extends Operation {
         }
     }
 
-    // ---- before anything is changed ----
+    // ---- before the point of no return ----
 
     /**
-     * If this node's cluster was rebuilt, checks the gates in the new one, and only then moves the agent there.
+     * If the cluster was rebuilt, checks the gates in the new cluster and then switches the agent to it.
      *
-     * @return the cluster to go back to if the recovery ends without a change; empty if the agent was not moved
+     * @return the cluster to switch back to if the recovery is undone, or empty if the agent did not switch
      */
     private Optional<MemberList> followRebuiltCluster() throws OperationAbortedException {
-
         Optional<MemberList> rebuilt = otherClusters.findRebuiltCluster();
         if (rebuilt.isEmpty()) {
             return Optional.empty();
@@ -143,8 +138,7 @@ final class RecoverOperation extends Operation {
         FailureCause cause = rebuiltCluster.failureCause(preview);
         List<GateView> failedGates = Gate.failed(gateCheck.beforeJoining(run.request(), preview, cause));
         if (!failedGates.isEmpty()) {
-            throw OperationAbortedException.refused(
-                    run.nothingDone() + ": blocked by " + Gate.summary(failedGates), failedGates);
+            throw OperationAbortedException.refused(failedGates);
         }
         Optional<MemberList> previous = deps.cluster().members();
         gateCheck.setFailureCause(cause);
@@ -154,34 +148,34 @@ final class RecoverOperation extends Operation {
         return previous;
     }
 
-    /** Takes a snapshot of a healthy follower if there is one, because the leader has enough to do. */
+    /** Takes a snapshot of a healthy voter, preferring a follower to spare the leader. */
     private void takeSnapshot() throws OperationAbortedException {
         run.enterPhase(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
         ClusterView cluster = deps.cluster();
         MemberObservation source = cluster.observations().stream()
                 .filter(observation -> !observation.member().learner() && cluster.isHealthy(observation.member()))
                 .min(Comparator.comparing(MemberObservation::isLeader))
-                .orElseThrow(() -> OperationAbortedException.failed(
-                        "there is no healthy member to take a snapshot from; nothing was changed"));
+                .orElseThrow(() -> OperationAbortedException.failed("No healthy member is available for a snapshot."));
         String label = source.member().label();
         try {
             VerifiedSnapshot snapshot = memberData.takeSnapshot(
                     deps.connections().get(source.endpoint().orElseThrow()), run.id(), run.events()::recordHeartbeat);
-            run.reportProgress("the snapshot of " + label + ", " + FileSize.format(snapshot.bytes()) + ", SHA-256 "
-                    + snapshot.sha256() + ", is verified and saved: " + snapshot.path());
+            run.reportProgress("saved and verified a snapshot of " + label + " (" + FileSize.format(snapshot.bytes())
+                    + ", SHA-256 " + snapshot.sha256() + "): " + snapshot.path());
         } catch (SnapshotException e) {
-            throw OperationAbortedException.failed(
-                    "no snapshot of " + label + " could be taken, so nothing was changed: " + e.getMessage());
+            throw OperationAbortedException.failed("Cannot take a snapshot of " + label, e);
         }
     }
 
-    /** If an earlier operation left a record of this member, that record stays until the point of no return. */
+    /**
+     * Writes the disruption record. An existing record of this member is left unchanged until the point of no return.
+     */
     private void writeOrReuseRecord() throws OperationAbortedException {
         Optional<Disruption> existing;
         try {
             existing = run.findRecord();
         } catch (CoordinationException e) {
-            throw OperationAbortedException.failed(e.getMessage() + "; nothing was changed");
+            throw OperationAbortedException.failed(e);
         }
         if (existing.isPresent()) {
             run.enterPhase(
@@ -197,8 +191,7 @@ final class RecoverOperation extends Operation {
         try {
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
-            throw OperationAbortedException.failed(
-                    "the dead etcd could not be stopped; nothing was changed: " + e.getMessage());
+            throw OperationAbortedException.failed("Cannot stop etcd", e);
         }
     }
 
@@ -206,15 +199,14 @@ final class RecoverOperation extends Operation {
         ClusterView cluster = deps.cluster();
         Optional<ConfiguredMember> configured = deps.configured().get();
         if (configured.isEmpty() || cluster.members().isEmpty()) {
-            throw OperationAbortedException.failed(
-                    "it is no longer known which member to replace; nothing was changed");
+            throw OperationAbortedException.failed("Cannot determine which member to replace.");
         }
         return new ReplacementContext(configured.get(), cluster).plan();
     }
 
-    // ---- after a restart of the agent ----
+    // ---- resuming ----
 
-    /** Continues past the point of no return, where an earlier process of this agent, or an earlier attempt, ended. */
+    /** Resumes a recovery that a failure or an agent restart interrupted after its point of no return. */
     private OperationResult resume() throws InterruptedException {
         Phase phase = run.checkpoint().phase();
         run.events().enterPhase(phase, "resuming the replacement in phase " + phase.wireName());
@@ -228,42 +220,39 @@ final class RecoverOperation extends Operation {
                 stop.restoreRecord();
             }
         } catch (CoordinationException | OperationAbortedException e) {
-            return OperationResult.unfinished(
-                    "the replacement waits for its disruption record: " + e.getMessage(), List.of());
+            return waiting("Cannot restore the disruption record: " + e.getMessage());
         }
         Optional<OperationResult> blocked = phase == Phase.REMOVE ? recheckRemoval() : Optional.empty();
         return blocked.isPresent() ? blocked.get() : replacement.resume();
     }
 
     /**
-     * Checks again whether the dead member can be removed. Much can have changed since that was decided: somebody may
-     * have brought the member back by hand, or another one may be unhealthy now. As long as the member is on the list,
-     * nothing is lost by keeping it.
+     * Checks again whether the dead member can be removed. It may have been repaired manually since the decision, or
+     * another member may have become unhealthy. Nothing is lost by keeping it in the member list.
      *
-     * @return how the recovery ends for now; empty if it can continue
+     * @return the result of this attempt, or empty if the recovery can continue
      */
     private Optional<OperationResult> recheckRemoval() {
         ClusterView cluster = deps.cluster();
         if (cluster.members().isEmpty() || cluster.isListStale()) {
-            // Without a confirmed member list, the member might seem to be removed already.
-            return Optional.of(OperationResult.unfinished(
-                    "the removal waits for a member list that a quorum confirms; this agent keeps trying", List.of()));
+            // An unconfirmed list could wrongly suggest that the member was already removed.
+            return Optional.of(waiting("Cannot read the member list through a quorum."));
         }
         Optional<Member> dead = replacement.plan().removed().flatMap(cluster::find);
         if (dead.isEmpty()) {
             return Optional.empty();
         }
         String label = dead.get().label();
-        // This counts even if its disk is known to have been rolled back, because the good disk may have been restored
-        // since.
+        // Applies even to a member that was rolled back, because its current disk may have been restored since.
         if (cluster.isServing(dead.get())) {
-            String message = label + " is healthy again, because somebody started it; it is not replaced";
+            OperationResult result = OperationResult.of(
+                    OperationState.FAILED,
+                    "Recovery abandoned: " + label + " was started externally and is healthy again.");
             try {
                 procedure.cleanUp(run.checkpoint());
-                return Optional.of(OperationResult.of(OperationState.FAILED, message));
+                return Optional.of(result);
             } catch (CoordinationException | OperationStoreException e) {
-                return Optional.of(
-                        OperationResult.unfinished(message + "; cleanup failed: " + e.getMessage(), List.of()));
+                return Optional.of(result.withPendingCleanup("Cleanup failed: " + e.getMessage()));
             }
         }
         List<GateView> failedGates = Gate.failed(gateCheck.dryRun(run.request())).stream()
@@ -271,15 +260,18 @@ final class RecoverOperation extends Operation {
                 .toList();
         return failedGates.isEmpty()
                 ? Optional.empty()
-                : Optional.of(OperationResult.unfinished(
-                        "the removal of " + label + " is blocked by " + Gate.summary(failedGates)
-                                + "; this agent continues when that is fixed",
-                        failedGates));
+                : Optional.of(waiting("Cannot remove " + label + " until the gates pass.")
+                        .withGates(failedGates));
+    }
+
+    private static OperationResult waiting(String cause) {
+        return OperationResult.unfinished(
+                Notice.of("Recovery is not finished. The agent keeps retrying.").withDetail(cause));
     }
 
     // ---- dry run ----
 
-    /** Checks the gates, and reports what a recovery would do to this cluster. */
+    /** Checks the gates and reports the planned steps. */
     @Override
     protected OperationResult dryRun() {
         run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
@@ -295,10 +287,10 @@ final class RecoverOperation extends Operation {
             gates = gateCheck.dryRun(run.request());
             cluster = deps.cluster();
         }
-        deps.configured()
-                .get()
-                .filter(configured -> cluster.members().isPresent())
-                .ifPresent(configured -> reportPlan(new ReplacementContext(configured, cluster)));
+        Optional<ConfiguredMember> configured = deps.configured().get();
+        if (configured.isPresent() && cluster.members().isPresent()) {
+            reportPlan(new ReplacementContext(configured.get(), cluster));
+        }
         return dryRunResult(gates);
     }
 
@@ -307,9 +299,8 @@ final class RecoverOperation extends Operation {
         ReplacementPlan plan = context.plan();
         plan.removed()
                 .ifPresent(dead -> events.enterPhase(
-                        Phase.REMOVE,
-                        "would remove member " + dead.hex() + " from the cluster; from here on there is no way back"));
-        events.enterPhase(Phase.MOVE_ASIDE, "would move its data aside; nothing is deleted");
+                        Phase.REMOVE, "would remove member " + dead.hex() + " from the cluster (irreversible)"));
+        events.enterPhase(Phase.MOVE_ASIDE, "would move the old data aside without deleting it");
         events.enterPhase(
                 Phase.ADD,
                 plan.added()
@@ -318,20 +309,21 @@ final class RecoverOperation extends Operation {
                         .orElseGet(() -> "would add " + context.configured().name() + " as a new "
                                 + (context.supportsLearners()
                                         ? "learner"
-                                        : "voter, because this version of etcd has no learners")));
+                                        : "voter, because this etcd version does not support learners")));
         List<Member> downVoters = context.votersBlockingAdd(plan);
         if (!downVoters.isEmpty()) {
             events.reportProgress(
-                    "etcd before 3.5.30 and 3.6.11 adds no member while a voter is down; the recovery would then wait for "
+                    "etcd before 3.5.30 and 3.6.11 does not add a member while a voter is down, so the recovery would wait for "
                             + downVoters.stream().map(Member::label).collect(Collectors.joining(", ")));
         }
-        events.enterPhase(Phase.START, "would start etcd without data, to join: " + context.initialCluster());
+        events.enterPhase(
+                Phase.START, "would start etcd without data and with the initial cluster " + context.initialCluster());
         if (context.supportsLearners()) {
             events.enterPhase(
                     Phase.PROMOTE,
                     plan.staysLearner()
-                            ? "would leave it a learner, as the dead member was"
-                            : "would promote it to a voter");
+                            ? "would not promote the new member, because the dead member was a learner"
+                            : "would promote the new member to a voter");
         }
     }
 }

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.util.List;
@@ -98,10 +99,12 @@ public final class RecoverProcedure extends ReplacementProcedure {
         ClusterView cluster = deps.cluster();
         if (cluster.isListStale()) {
             // The quorum may be permanently lost, so a rebuild must still be accepted.
-            return Optional.of(new PendingWork.MemberUnhealthy("recovery " + checkpoint.operationId()
-                    + " waits for a quorum; if that is lost for good, see: etcd-agentctl rebuild --dry-run; for its"
-                    + " --backup there is a snapshot from before the recovery: "
-                    + memberData.snapshotPath(checkpoint.operationId())));
+            return Optional.of(new PendingWork.MemberUnhealthy(
+                    Notice.of("Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
+                            .withDetail("A snapshot from before the recovery, usable with rebuild --backup, is kept in "
+                                    + memberData.snapshotPath(checkpoint.operationId()))
+                            .withNext("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")
+                            .text()));
         }
         return suspension(checkpoint, cluster);
     }
@@ -124,10 +127,13 @@ public final class RecoverProcedure extends ReplacementProcedure {
                 return Optional.empty();
             }
             return Optional.of(new PendingWork.MemberUnhealthy(
-                    "recovery " + checkpoint.operationId() + ": " + MemberReplacement.describeSuspension(downVoters)));
+                    MemberReplacement.describeSuspension(checkpoint.operationId(), downVoters)
+                            .text()));
         } catch (CoordinationException e) {
             return Optional.of(new PendingWork.MemberUnhealthy(
-                    "recovery " + checkpoint.operationId() + " waits: " + e.getMessage()));
+                    Notice.of("Recovery " + checkpoint.operationId() + " cannot be resumed yet.")
+                            .withDetail(e.getMessage())
+                            .text()));
         }
     }
 

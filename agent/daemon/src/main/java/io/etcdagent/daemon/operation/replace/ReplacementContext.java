@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.ConfiguredMember;
@@ -15,33 +14,36 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The state from which a plan is made and carried out. Makes no calls.
+ * The observed state on which a member replacement is planned and executed. Makes no remote calls.
  *
- * @param configured this node's member according to etcd's settings
- * @param cluster the cluster as its other members see it now
+ * @param configured the local member according to etcd's settings
+ * @param cluster the cluster as the other members report it
  */
 record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
 
     private static final EtcdVersion LEARNERS_SINCE = new EtcdVersion(3, 4, 0);
 
     /**
-     * The plan, which is saved before anything is removed. If an earlier attempt left an entry that never joined,
-     * the new member uses it if it is a learner, or if this version of etcd has no learners. A voter that never
-     * joined is removed like a dead member, because it counts for the quorum.
+     * Plans the replacement. A member list entry that was added but never started is reused if it is a learner, or if
+     * this etcd version has no learners. Otherwise it is removed like a dead member, because it counts toward the
+     * quorum.
      */
     ReplacementPlan plan() {
-        Optional<Member> entry = entry();
-        String id = entry.map(Member::id).map(MemberId::hex).orElse(null);
-        return entry.filter(this::isReusable).isPresent()
+        Member entry = entry().orElse(null);
+        if (entry == null) {
+            return new ReplacementPlan(null, null, false);
+        }
+        String id = entry.id().hex();
+        return isReusable(entry)
                 ? new ReplacementPlan(null, id, false)
-                : new ReplacementPlan(id, null, entry.filter(Member::learner).isPresent());
+                : new ReplacementPlan(id, null, entry.learner());
     }
 
     private boolean isReusable(Member member) {
         return !member.isStarted() && (member.learner() || !supportsLearners());
     }
 
-    /** Whether every member that answers knows learners; an older one would add a voter. */
+    /** Returns whether all reachable members support learners. An older member would add a voter instead. */
     boolean supportsLearners() {
         List<Optional<EtcdVersion>> versions = cluster.statuses()
                 .map(MemberStatus::version)
@@ -49,39 +51,39 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
                 .toList();
         return !versions.isEmpty()
                 && versions.stream()
-                        .allMatch(version -> version.filter(parsed -> parsed.compareTo(LEARNERS_SINCE) >= 0)
-                                .isPresent());
+                        .allMatch(
+                                version -> version.isPresent() && version.get().compareTo(LEARNERS_SINCE) >= 0);
     }
 
     private Optional<Member> entry() {
         return cluster.members().flatMap(list -> configured.findIn(list).entry());
     }
 
-    /** The entry with which this node joins, if it exists already. */
+    /** Returns the member list entry with which this node joins, if it already exists. */
     Optional<Member> newMember(ReplacementPlan plan) {
-        return entry().filter(member -> !plan.removed().equals(Optional.of(member.id())));
+        return entry().filter(member -> !plan.removes(member.id()));
     }
 
     /**
-     * The voters that are down while this node has yet to be added. Before 3.5.30 and 3.6.11, etcd adds no member
-     * then (mayAddMember in server/etcdserver/server.go).
+     * Returns the voters that are down, unless this node has already been added. Before 3.5.30 and 3.6.11, etcd refuses
+     * to add a member while a voter is down (mayAddMember in server/etcdserver/server.go).
      */
     List<Member> votersBlockingAdd(ReplacementPlan plan) {
         if (cluster.members().isEmpty() || newMember(plan).isPresent()) {
             return List.of();
         }
         return cluster.members().get().voters().stream()
-                .filter(voter -> !plan.removed().equals(Optional.of(voter.id())))
+                .filter(voter -> !plan.removes(voter.id()))
                 .filter(voter -> !cluster.isServing(voter))
                 .toList();
     }
 
-    /** The member to remove, while it is still on the member list. */
+    /** Returns the member to remove, if it is still in the member list. */
     Optional<Member> memberToRemove(ReplacementPlan plan) {
         return plan.removed().flatMap(cluster::find);
     }
 
-    /** Whether somebody removed the member that was added for this node. */
+    /** Returns whether the member that was added for this node has been removed again. */
     boolean wasNewMemberRemoved(ReplacementPlan plan) {
         return cluster.members().isPresent()
                 && plan.added().isPresent()
@@ -89,9 +91,9 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
     }
 
     /**
-     * The members in the form that etcd expects, {@code name=url,...}: all others, and this node with its own name
-     * and URLs. etcd requires every other member in the list, finds them by their URLs, and treats all URLs with
-     * the same name as one member. So members without a unique name are listed by ID.
+     * Returns the value for {@code --initial-cluster}: all other members, and this node with its configured name and
+     * URLs. etcd requires every member to be listed, matches members by URL, and merges entries with the same name, so
+     * members without a unique name are listed by ID.
      */
     String initialCluster() {
         List<Member> peers = cluster.members().map(MemberList::members).orElse(List.of()).stream()

@@ -49,7 +49,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         return new LocalNode(
                 node.map(LocalNode::cluster).orElseGet(() -> ClusterId.parse(checkpoint.clusterId())),
                 MemberId.parse(checkpoint.memberId()),
-                deps.configured().get().map(ConfiguredMember::name).orElse("this node's member"),
+                deps.configured().get().map(ConfiguredMember::name).orElse("local member"),
                 node.map(LocalNode::host).orElse(""));
     }
 
@@ -88,11 +88,10 @@ abstract class ReplacementProcedure implements ResumableProcedure {
             try {
                 deps.starter().start();
             } catch (HarmfulStartException e) {
-                run.reportProgress("etcd was not started again. " + e.getMessage());
+                run.reportProgress("etcd was not restarted. " + e.getMessage());
             } catch (UnitException e) {
                 // systemd may still stop the unit. Crash recovery undoes the rest once a start is accepted.
-                return reason.toResult(kind())
-                        .withPendingCleanup("etcd could not be started again yet: " + e.getMessage());
+                return reason.toResult(kind()).withPendingCleanup("Cannot start etcd again yet: " + e.getMessage());
             }
         }
         return run.undo(reason);

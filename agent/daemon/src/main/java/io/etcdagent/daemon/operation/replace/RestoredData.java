@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation.replace;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -44,43 +45,44 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The data of a new cluster that consists of this node alone. etcd's own program makes it from the member's database or
- * from a backup, beside the member's data. Then it takes the place of that data, which is moved aside and never
- * deleted.
+ * Stages and installs the data of a new single-member cluster. etcd's restore tool creates it from the member's
+ * database file or from a backup, in a staging directory. It then replaces the member's data, which is moved aside but
+ * never deleted.
  */
 public final class RestoredData {
 
     private static final Logger log = LoggerFactory.getLogger(RestoredData.class);
 
-    /** For 8 GiB, the largest database that etcd is made for, on a slow disk. */
+    /** Enough for 8 GiB, the largest recommended database, on a slow disk. */
     private static final Duration RESTORE_TIMEOUT = Duration.ofHours(1);
 
-    /**
-     * A directory in the data directory, which etcd ignores. The agent deletes it, so no operator must use this name.
-     */
+    /** The staging directory within the data directory. etcd ignores it, and the agent deletes it without asking. */
     private static final String STAGING_NAME = "restored-by-etcd-agent";
 
-    /** The file in that directory that says what was staged. Without it, nothing is put in place. */
+    /** Describes the staged data. Nothing is installed without this file. */
     private static final String MANIFEST_NAME = "manifest.json";
 
     private static final Duration HELP_TIMEOUT = Duration.ofSeconds(30);
 
-    /** More than etcd can write in that time. The result stays below 2^53, which clients in any language can hold. */
+    /** Exceeds etcd's maximum write rate, yet keeps revisions below 2^53, which all clients can represent. */
     private static final long REVISIONS_PER_MILLISECOND = 100;
 
-    /** Keeps revisions at 14 digits for 30 years, which is all that Lua clients such as APISIX print exactly. */
+    /**
+     * Keeps revisions within 14 digits for 30 years. Lua clients such as APISIX do not print longer numbers exactly.
+     */
     private static final Instant REVISION_EPOCH = Instant.parse("2026-01-01T00:00:00Z");
 
-    /** What etcd's own guide recommends. */
+    /** The bump that etcd's documentation recommends. */
     private static final long FALLBACK_BUMP = 1_000_000_000;
 
     /**
-     * What a restarted agent needs to continue a rebuild.
+     * The state that a restarted agent needs to resume a rebuild.
      *
-     * @param fingerprint the {@linkplain #fingerprint fingerprint} of the member's data once etcd was down
+     * @param fingerprint the {@linkplain RestoredData#fingerprint fingerprint} of the member's data after etcd was
+     *     stopped
      * @param sourceRevision the revision before the bump
-     * @param sourceIndex the last raft entry of the old cluster that the source covers
-     * @param revision the revision at which the new cluster starts
+     * @param sourceIndex the last Raft index of the old cluster that the source covers
+     * @param revision the initial revision of the new cluster
      */
     @Json
     public record RebuildManifest(
@@ -96,11 +98,10 @@ public final class RestoredData {
     private final List<Path> programDirectories;
 
     /**
-     * Changes nothing yet.
+     * Creates an instance without accessing the disk.
      *
-     * @param member etcd's settings; empty if they are not known
-     * @param backupDirectory where the backups of this node are
-     * @param programDirectories the directories that may have etcd's programs, the first choice first
+     * @param member etcd's settings, or empty if they are unavailable
+     * @param programDirectories the directories to search for the restore tool, in order of preference
      */
     public RestoredData(Optional<LocalMember> member, Path backupDirectory, List<Path> programDirectories) {
         this.member = member;
@@ -110,14 +111,14 @@ public final class RestoredData {
 
     // ---- the source ----
 
-    /** The token that the cluster was given when it was created; empty if that is etcd's default. */
+    /** Returns the initial cluster token, or empty if it is etcd's default. */
     Optional<String> clusterToken() {
         return member.flatMap(local -> local.settings().get("initial-cluster-token"))
                 .map(SourcedValue::value)
                 .filter(token -> !token.isEmpty() && !token.equals("etcd-cluster"));
     }
 
-    /** The peer URLs of the other members, according to etcd's settings. */
+    /** Returns the peer URLs of the other members according to etcd's settings. */
     List<URI> configuredPeerUrls() {
         return member.stream()
                 .flatMap(local -> local.initialPeerUrls().stream()
@@ -129,7 +130,7 @@ public final class RestoredData {
         return WalWrites.read(walDirectory(), LockTable.system());
     }
 
-    /** The cluster that the member's data belongs to; empty if there is no WAL that says so. */
+    /** Returns the cluster ID in the local WAL, or empty if it cannot be read. */
     Optional<ClusterId> localClusterId() {
         try (WalReader reader = WalReader.open(walDirectory(), LockTable.system())) {
             return reader.next().orElse(null) instanceof WalRecord.Metadata metadata
@@ -141,10 +142,10 @@ public final class RestoredData {
     }
 
     private Path walDirectory() throws IOException {
-        return requireMember().walDirectory().orElse(dataDirectory().resolve("member/wal"));
+        return requireSettings().walDirectory().value();
     }
 
-    /** Size and modification time of the member's backend and WAL. Every start of etcd on them changes the result. */
+    /** Returns the sizes and modification times of the database file and the WAL, which change whenever etcd starts. */
     List<String> fingerprint() throws IOException {
         List<Path> files = new ArrayList<>(List.of(sourceFile(Optional.empty())));
         if (Files.isDirectory(walDirectory())) {
@@ -162,9 +163,10 @@ public final class RestoredData {
     }
 
     /**
-     * The data that can be used now. While etcd is running, its database may lack the last tenth of a second.
+     * Describes the data that a rebuild would use now. While etcd is running, its database file may lag by up to 100
+     * ms.
      *
-     * @param backup name or path of the backup to take; empty for the member's own database
+     * @param backup the name or path of a backup, or empty for the member's database file
      */
     DataSource source(Optional<String> backup) {
         try {
@@ -172,7 +174,7 @@ public final class RestoredData {
             MvccStore.Info info = MvccStore.read(file, MvccStore::info).value();
             List<StoredMember> members =
                     MvccStore.read(file, MvccStore::members).value().members();
-            // The names of the members distinguish the backups of several clusters.
+            // The member names help the operator to tell backups of different clusters apart.
             List<String> names =
                     members.stream().map(StoredMember::name).distinct().toList();
             long index = info.consistentIndex().orElse(0);
@@ -185,15 +187,14 @@ public final class RestoredData {
                     members.stream().map(StoredMember::id).collect(Collectors.toSet()),
                     findBlocker(info));
         } catch (IOException | CorruptionException e) {
-            return DataSource.unreadable("There is no usable data: " + describe(e) + "."
+            return DataSource.unreadable("Cannot use the source data: " + describe(e) + "."
                     + (backup.isPresent() && e instanceof FileSystemException
-                            ? " The agent reads what etcd's user may read, and sees nothing of /tmp, /home and"
-                                    + " /root."
+                            ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
                             : ""));
         }
     }
 
-    /** What is wrong with that data; empty if nothing is. All of it is read, which can take long. */
+    /** Returns the first corruption in the data, or empty if it is intact. Reads the whole file, which can be slow. */
     Optional<String> findCorruption(Optional<String> backup) {
         try {
             return MvccStore.read(sourceFile(backup), MvccStore::check).value().corruptions().stream()
@@ -207,27 +208,27 @@ public final class RestoredData {
     }
 
     private Path sourceFile(Optional<String> backup) throws IOException {
-        return backup.isPresent()
-                ? backupDirectory.resolve(backup.get())
-                : dataDirectory().resolve("member/snap/db");
+        return backup.isPresent() ? backupDirectory.resolve(backup.get()) : MemberFiles.databaseFile(dataDirectory());
     }
 
-    static String describe(Exception failure) {
-        return failure instanceof NoSuchFileException missing
-                ? missing.getFile() + " does not exist"
-                : failure instanceof AccessDeniedException denied
-                        ? denied.getFile() + " cannot be read"
-                        : String.valueOf(failure.getMessage());
+    /** Returns the message of the exception, adding the cause where the JDK reports only a file name. */
+    static String describe(Exception exception) {
+        if (exception instanceof NoSuchFileException missing) {
+            return missing.getFile() + " does not exist";
+        }
+        if (exception instanceof AccessDeniedException denied) {
+            return denied.getFile() + ": permission denied";
+        }
+        return String.valueOf(exception.getMessage());
     }
 
     private Optional<String> findBlocker(MvccStore.Info info) throws IOException {
         // Only etcd 3.6 and newer write a storage version, and their etcdctl cannot restore snapshots.
         boolean requiresEtcdutl = info.storageVersion().isPresent();
-        if (findProgram()
-                .filter(program -> !requiresEtcdutl || program.endsWith("etcdutl"))
-                .isEmpty()) {
-            return Optional.of("The program that restores snapshots, etcdutl (before etcd 3.5: etcdctl), is not in the"
-                    + " agent's PATH: install it, or copy it to /usr/local/bin.");
+        Optional<Path> program = findProgram();
+        if (program.isEmpty() || (requiresEtcdutl && !program.get().endsWith("etcdutl"))) {
+            return Optional.of(
+                    "The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH. Install it, or copy it to /usr/local/bin.");
         }
         DataDirectory data = new DataDirectory(dataDirectory(), requireMember().walDirectory());
         try {
@@ -239,11 +240,11 @@ public final class RestoredData {
         long free = data.usableSpace();
         return free >= needed || Files.exists(dataDirectory().resolve(STAGING_NAME))
                 ? Optional.empty()
-                : Optional.of("The new data needs " + FileSize.format(needed) + " next to the old, which is kept, and "
+                : Optional.of("The restore needs " + FileSize.format(needed) + " in addition to the old data, but only "
                         + FileSize.format(free) + " is free in " + dataDirectory() + ".");
     }
 
-    /** Since etcd 3.6 only etcdutl restores snapshots; before 3.5 it did not exist. */
+    /** Finds the restore tool. etcdutl was added in etcd 3.5 and is required since 3.6. */
     private Optional<Path> findProgram() {
         return Stream.of("etcdutl", "etcdctl")
                 .flatMap(name -> programDirectories.stream().map(directory -> directory.resolve(name)))
@@ -252,16 +253,20 @@ public final class RestoredData {
     }
 
     private Path dataDirectory() throws IOException {
-        return member.map(local -> local.settings().dataDirectory())
-                .filter(SourcedValue::certain)
-                .map(SourcedValue::value)
+        return requireSettings().dataDirectory().value();
+    }
+
+    /** Returns etcd's settings, provided that they identify the data directory with certainty. */
+    private EtcdSettings requireSettings() throws IOException {
+        return member.map(LocalMember::settings)
+                .filter(settings -> settings.dataDirectory().certain())
                 .orElseThrow(() ->
-                        new IOException("it is not known where etcd keeps its data; see: etcd-agent --check-config"));
+                        new IOException("cannot determine etcd's data directory (see etcd-agent --check-config)"));
     }
 
     // ---- restoring ----
 
-    /** This node as the only member, {@code name=url,...}. */
+    /** Returns the value for {@code --initial-cluster}, with this node as the only member. */
     private String initialCluster() throws IOException {
         LocalMember local = requireMember();
         String name = local.settings().name().value();
@@ -269,10 +274,10 @@ public final class RestoredData {
     }
 
     private LocalMember requireMember() throws IOException {
-        return member.orElseThrow(() -> new IOException("it is not known how etcd is set up on this host"));
+        return member.orElseThrow(() -> new IOException("cannot determine etcd's settings on this host"));
     }
 
-    /** Asks the installed program whether it can bump the revision, as it can since etcd 3.4.27 and 3.5.10. */
+    /** Returns whether the restore tool can bump the revision, which is supported since etcd 3.4.27 and 3.5.10. */
     boolean canBumpRevision() throws IOException {
         List<String> argv = restoreCommand();
         argv.add("--help");
@@ -285,8 +290,8 @@ public final class RestoredData {
     }
 
     /**
-     * The revision at which a new cluster starts. It follows the clock, because a fixed bump repeats revisions if the
-     * same backup is restored twice, and every record of the first time may be lost with the disks.
+     * Returns the initial revision of a new cluster. It is derived from the clock, because a fixed bump would repeat
+     * revisions if the same backup is restored twice, and all records of the first restore may have been lost.
      *
      * @param maxRevision the highest revision that the old cluster is known to have reached
      */
@@ -301,13 +306,12 @@ public final class RestoredData {
     }
 
     /**
-     * Makes the data, which can take long. The member's own data is not touched; if it is the source, etcd must be
-     * down.
+     * Restores the data into the staging directory, which can be slow. The member's data is not modified. If it is the
+     * source, etcd must be stopped.
      *
-     * @param token must be new each time, because the IDs of cluster and member are derived from it
-     * @param bump what to add to the revision, if the program can
-     * @return the revision of the new data
-     * @throws IOException with a message for operators
+     * @param token the cluster token, which must be unique because the cluster ID and member ID are derived from it
+     * @param bump the amount to add to the revision, if the restore tool supports that
+     * @return the revision of the restored data
      */
     long restore(Optional<String> backup, String token, long bump) throws IOException {
         deleteStaged();
@@ -315,7 +319,7 @@ public final class RestoredData {
         List<String> argv = restoreCommand();
         argv.addAll(List.of(
                 file.toString(),
-                // A member's own database has no such hash, and all of the data was just checked.
+                // A member's database file has no checksum, and the source has just been verified.
                 "--skip-hash-check=true",
                 "--name=" + requireMember().settings().name().value(),
                 "--initial-cluster=" + initialCluster(),
@@ -325,14 +329,14 @@ public final class RestoredData {
                 "--data-dir=" + dataDirectory().resolve(STAGING_NAME)));
         separateWalDirectory().ifPresent(wal -> argv.add("--wal-dir=" + walStagingDirectory(wal)));
         if (canBumpRevision()) {
-            // A client that resumes a watch then gets an error and reads everything again, instead of missing events.
+            // A client that resumes a watch then gets an error and resynchronizes instead of missing events.
             argv.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
         }
-        Path database = dataDirectory().resolve(STAGING_NAME).resolve("member/snap/db");
+        Path database = MemberFiles.databaseFile(dataDirectory().resolve(STAGING_NAME));
         Command.Result result = new Command(argv, RESTORE_TIMEOUT).run();
-        // Moving the old data aside cannot be undone, so the new data must exist before that.
+        // Moving the old data aside is irreversible, so verify that the new data exists.
         if (!result.succeeded() || !Files.exists(database)) {
-            throw new IOException(file + " could not be restored: "
+            throw new IOException("Cannot restore " + file + ": "
                     + result.stderr()
                             .lines()
                             .filter(line -> line.startsWith("Error"))
@@ -342,17 +346,17 @@ public final class RestoredData {
         try {
             return MvccStore.read(database, MvccStore::info).value().revision();
         } catch (CorruptionException e) {
-            throw new IOException("the data restored from " + file + " is unreadable: " + e.getMessage(), e);
+            throw new IOException("Cannot read the data restored from " + file + ": " + e.getMessage(), e);
         }
     }
 
-    /** Marks the new data as complete. */
+    /** Marks the staged data as complete. */
     void writeManifest(RebuildManifest manifest) throws IOException {
         manifestFile().write(VersionedJson.write(manifest));
         AtomicFile.syncParent(dataDirectory().resolve(STAGING_NAME));
     }
 
-    /** Empty if no complete data was made, or if it was dropped. */
+    /** Returns the manifest, or empty if there is no complete staged data. */
     Optional<RebuildManifest> readManifest() throws IOException {
         AtomicFile file = manifestFile();
         Optional<String> json = file.read();
@@ -370,7 +374,7 @@ public final class RestoredData {
         return new AtomicFile(dataDirectory().resolve(STAGING_NAME).resolve(MANIFEST_NAME));
     }
 
-    /** The directory of the member's WAL, if it is not in the data directory. */
+    /** Returns the WAL directory if it is outside the member directory. */
     private Optional<Path> separateWalDirectory() throws IOException {
         Path data = dataDirectory().resolve("member");
         return requireMember().walDirectory().filter(wal -> !wal.startsWith(data));
@@ -380,10 +384,10 @@ public final class RestoredData {
         return wal.resolveSibling(wal.getFileName() + "." + STAGING_NAME);
     }
 
-    /** Deletes restored data that is not needed. */
+    /** Deletes the staged data, if any. */
     void deleteStaged() {
         try {
-            // First, so that partly deleted data is never taken for data that is partly in place.
+            // Delete the manifest first, so that partly deleted data is never mistaken for partly installed data.
             manifestFile().remove();
             deleteRecursively(dataDirectory().resolve(STAGING_NAME));
             Optional<Path> wal = separateWalDirectory();
@@ -391,7 +395,7 @@ public final class RestoredData {
                 deleteRecursively(walStagingDirectory(wal.get()));
             }
         } catch (IOException e) {
-            log.warn("data that was restored and is not needed could not be deleted: {}", e.toString());
+            log.warn("Cannot delete the staged data: {}", e.toString());
         }
     }
 
@@ -406,21 +410,21 @@ public final class RestoredData {
         }
     }
 
-    // ---- putting it in place ----
+    // ---- installing ----
 
     /**
-     * Puts the new data in the place of the member's data, or finishes that after a crash. There is never a database
-     * beside a WAL that does not belong to it.
+     * Replaces the member's data with the staged data, or completes that after a crash. A database file is never left
+     * next to a WAL that does not belong to it.
      *
-     * @param suffix for the names of the old data
+     * @param suffix the suffix for the directories with the old data
      */
     void install(String suffix) throws IOException {
         Map<Path, Path> moves = destinations();
         for (Map.Entry<Path, Path> move : moves.entrySet()) {
             Path destination = move.getValue();
-            // An etcd that was started in between may have left something too.
+            // Also moves data written by an etcd that started in the meantime.
             if (Files.exists(move.getKey()) && Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
-                log.info("moved {} to {}", destination, new AtomicFile(destination).moveAside(suffix));
+                log.info("Moved {} to {}", destination, new AtomicFile(destination).moveAside(suffix));
             }
         }
         for (Map.Entry<Path, Path> move : moves.entrySet()) {
@@ -431,7 +435,7 @@ public final class RestoredData {
         }
     }
 
-    /** Where each directory of the new data belongs. */
+    /** Maps each staging directory to its destination. */
     private Map<Path, Path> destinations() throws IOException {
         Map<Path, Path> destinations = new LinkedHashMap<>();
         destinations.put(
@@ -441,14 +445,14 @@ public final class RestoredData {
         return destinations;
     }
 
-    /** Whether {@link #install} has renamed anything yet. That is the point of no return of a rebuild. */
+    /** Returns whether {@link #install} has renamed anything, which is the point of no return of a rebuild. */
     boolean hasRenamed(String suffix) throws IOException {
         return !findMovedAside(suffix).isEmpty()
                 || (readManifest().isPresent()
                         && destinations().keySet().stream().anyMatch(Files::notExists));
     }
 
-    /** What was moved aside; nothing if the member had no data. */
+    /** Returns the directories with the old data, or an empty list if the member had none. */
     List<Path> findMovedAside(String suffix) throws IOException {
         List<Path> paths = new ArrayList<>();
         for (Path destination : destinations().values()) {

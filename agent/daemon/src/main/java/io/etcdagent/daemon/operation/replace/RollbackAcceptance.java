@@ -12,12 +12,14 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.AcceptedRollback;
+import io.etcdagent.protocol.Notice;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -29,29 +31,32 @@ import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /**
- * Accepts a restore that was made without the agents, for all of them. It only voids what they remember of the past:
- * other live clusters are found by each check, and stay reported.
+ * Accepts, on behalf of all agents, a restore that was performed without them. This only resets their recorded history:
+ * other running clusters are still detected and reported.
  */
 public record RollbackAcceptance(
         Dependencies deps, OtherClusters otherClusters, RollbackDetector detector, RolloutAborter rollouts) {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
-    private static final String SAME_SNAPSHOT =
-            "Restore all of them from the same snapshot, or stop etcd on the minority and try again";
+    private static final String DATA_MISMATCH_REMEDY =
+            "Restore all members from the same snapshot, or stop etcd on the minority and try again.";
 
-    /** A restore may bring back a rollout that has ended since, and only the findings have held it back. */
+    /**
+     * Aborts the active rollout. A restore can revive a rollout that had ended, which only the rollback findings have
+     * blocked so far.
+     */
     @FunctionalInterface
     public interface RolloutAborter {
 
-        /** Returns the ID of the rollout that was active; empty if none was. */
+        /** Returns the ID of the aborted rollout, or empty if none was active. */
         Optional<String> abortActive(String requestedBy, String reason) throws RequestRefusedException;
     }
 
-    /** Checks, records and applies the decision. A repeated request does no harm. */
+    /** Verifies the restored cluster, then records and applies the acceptance. Idempotent. */
     public AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefusedException {
         otherClusters.scan();
-        // The first check after a restart of etcd only learns which cluster answers at each address.
+        // Observe twice: after a restart of etcd, the first observation only identifies the cluster at each address.
         deps.cluster();
         ClusterView cluster = deps.cluster();
         MemberList restored = selectRestoredCluster(
@@ -61,13 +66,13 @@ public record RollbackAcceptance(
             Map<Member, EtcdConnection> serving = servingVoters(restored, cluster);
             if (serving.size() < restored.quorum()) {
                 throw notReady(
-                        "only " + serving.size() + " of " + restored.voters().size() + " voters serve reads");
+                        "Only " + serving.size() + " of " + restored.voters().size() + " voters are serving reads.");
             }
             EtcdConnection etcd = serving.values().iterator().next();
             requireSameRevision(serving);
             long revision = etcd.revision(TIMEOUT);
             requireSameData(serving, revision, force);
-            // The agents ignore the rollout of another cluster.
+            // The agents already ignore a rollout from another cluster.
             Optional<String> aborted = hasNewId ? Optional.empty() : rollouts.abortActive(requestedBy, reason);
             Acceptance acceptance = new Acceptance(
                     nextGeneration(etcd),
@@ -94,7 +99,7 @@ public record RollbackAcceptance(
         }
     }
 
-    /** The cluster to accept: the only live one, and one that this node's etcd does not contradict. */
+    /** Returns the cluster to accept. It must be the only running cluster and consistent with the local etcd. */
     static MemberList selectRestoredCluster(ClusterView cluster, boolean force, String unit)
             throws RequestRefusedException {
         Optional<OtherCluster> replacement = cluster.replacement();
@@ -106,7 +111,7 @@ public record RollbackAcceptance(
             if (cluster.clusterMismatch().isPresent()
                     || cluster.isListStale()
                     || cluster.servingVoters().isEmpty()) {
-                throw notReady("the restored cluster has no quorum");
+                throw notReady("The restored cluster has no quorum.");
             }
             return cluster.members().orElseThrow();
         }
@@ -115,19 +120,19 @@ public record RollbackAcceptance(
         List<Member> possiblyAlive = previousVoters(cluster, liveness -> liveness != Liveness.DEAD);
         if (alive.size() >= quorum || (possiblyAlive.size() >= quorum && !force)) {
             throw refused("The previous cluster may still have a quorum on " + names(possiblyAlive)
-                    + ". Stop etcd there and try again"
-                    + (alive.size() >= quorum ? "" : "; if those hosts are permanently gone, add --force"));
+                    + ". Stop etcd there and try again."
+                    + (alive.size() >= quorum ? "" : " If those hosts are permanently lost, add --force."));
         }
         return replacement.get().members();
     }
 
-    /** The voters of the recorded cluster at whose addresses the restored one is not served. */
+    /** Returns the voters of the previous cluster whose addresses do not serve the restored cluster. */
     private static List<Member> previousVoters(ClusterView cluster, Predicate<Liveness> liveness) {
         List<URI> replaced =
                 cluster.otherClusters().stream().map(OtherCluster::endpoint).toList();
         return cluster.observations().stream()
                 .filter(observation ->
-                        observation.endpoint().filter(replaced::contains).isEmpty())
+                        !observation.endpoint().map(replaced::contains).orElse(false))
                 .filter(observation -> !observation.member().learner() && liveness.test(observation.liveness()))
                 .map(MemberObservation::member)
                 .toList();
@@ -135,13 +140,13 @@ public record RollbackAcceptance(
 
     private Map<Member, EtcdConnection> servingVoters(MemberList restored, ClusterView cluster) {
         Map<Member, EtcdConnection> serving = new LinkedHashMap<>();
+        MemberId localId = cluster.clusterMismatch()
+                .map(ClusterView.ClusterMismatch::member)
+                .or(cluster::localId)
+                .orElse(null);
         for (Member member : restored.voters()) {
             List<URI> urls = new ArrayList<>();
-            boolean isLocal = cluster.clusterMismatch()
-                    .map(ClusterView.ClusterMismatch::member)
-                    .or(cluster::localId)
-                    .equals(Optional.of(member.id()));
-            if (isLocal) {
+            if (member.id().equals(localId)) {
                 urls.add(deps.localEndpoint());
             }
             urls.addAll(member.clientUrls());
@@ -164,7 +169,9 @@ public record RollbackAcceptance(
         }
     }
 
-    /** In one history, linearizable reads return growing revisions, whichever member serves them. */
+    /**
+     * Checks that linearizable reads return monotonic revisions across all members, as they must in a single history.
+     */
     private static void requireSameRevision(Map<Member, EtcdConnection> serving)
             throws EtcdException, RequestRefusedException {
         long highest = 0;
@@ -174,14 +181,14 @@ public record RollbackAcceptance(
                 if (revision < highest) {
                     throw refused(
                             "The members have different data: " + entry.getKey().name() + " is at revision " + revision
-                                    + ", another at " + highest + ". " + SAME_SNAPSHOT);
+                                    + ", another at " + highest + ". " + DATA_MISMATCH_REMEDY);
                 }
                 highest = revision;
             }
         }
     }
 
-    /** Members that were restored from different snapshots form a cluster, and raft never notices. */
+    /** Compares the hashes, because Raft does not detect members that were restored from different snapshots. */
     private static void requireSameData(Map<Member, EtcdConnection> serving, long revision, boolean force)
             throws EtcdException, RequestRefusedException {
         Map<KvHash, List<Member>> byHash = new LinkedHashMap<>();
@@ -197,16 +204,19 @@ public record RollbackAcceptance(
                 byHash.keySet().stream().map(KvHash::compactRevision).distinct().count() < byHash.size();
         String groups = byHash.values().stream().map(RollbackAcceptance::names).collect(Collectors.joining(" / "));
         if (mismatch) {
-            throw refused(
-                    "The members have different data at revision " + revision + ": " + groups + ". " + SAME_SNAPSHOT);
+            throw refused("The members have different data at revision " + revision + ": " + groups + ". "
+                    + DATA_MISMATCH_REMEDY);
         }
         if (byHash.size() > 1 && !force) {
-            throw refused("The members are compacted to different revisions, so their data cannot be compared: "
-                    + groups + ". Try again. If they were restored from the same snapshot, you may add --force");
+            throw refused("Cannot compare the data, because the members have different compact revisions: " + groups
+                    + ". Try again, or add --force if they were restored from the same snapshot.");
         }
     }
 
-    /** The clock keeps it growing even if a restore has removed the previous acceptance from etcd and from this disk. */
+    /**
+     * Uses the clock so that the generation increases even if a restore has removed the previous acceptance from both
+     * etcd and the local disk.
+     */
     private long nextGeneration(EtcdConnection etcd) throws EtcdException {
         long stored = etcd.get(detector.acceptanceKey(), TIMEOUT)
                 .flatMap(RollbackDetector::parseAcceptance)
@@ -226,6 +236,8 @@ public record RollbackAcceptance(
     private static RequestRefusedException notReady(String reason) {
         return new RequestRefusedException(
                 RequestRefusedException.Reason.NOT_READY,
-                "cannot accept the rollback: " + reason + "; see: etcd-agentctl health");
+                Notice.of("Cannot accept the rollback.")
+                        .withDetail(reason)
+                        .withNext("To check the cluster", "etcd-agentctl health"));
     }
 }

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.maintenance;
 
-import static io.etcdagent.daemon.operation.EngineFixture.NODE;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -14,21 +13,22 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class DefragmentOutcomeTest {
 
-    /** The file had 40 KiB. If etcd's answer was lost, only a smaller file proves success. */
+    /** The file size before is 40 KiB. If the call failed, only a smaller file proves success. */
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
             value = {
-                "12288 | ''        | SUCCEEDED | from 40.0 KiB to 12.0 KiB",
-                "45056 | ''        | SUCCEEDED | from 40.0 KiB to 44.0 KiB",
-                "      | ''        | SUCCEEDED | from 40.0 KiB to an unknown size",
-                "12288 | timed out | SUCCEEDED | the smaller file shows that it worked: timed out",
-                "40960 | timed out | FAILED    | may not have been defragmented: timed out",
-                "      | timed out | FAILED    | is now an unknown size; once the cause is fixed, try again"
+                "12288 |           | SUCCEEDED | was defragmented (40.0 KiB before, 12.0 KiB after)",
+                "45056 |           | SUCCEEDED | was defragmented (40.0 KiB before, 44.0 KiB after)",
+                "      |           | SUCCEEDED | was defragmented (40.0 KiB before, unknown size after)",
+                "12288 | timed out | SUCCEEDED | The file has shrunk although the request failed: timed out",
+                "40960 | timed out | FAILED    | may not have been defragmented (40.0 KiB before, 40.0 KiB after). The request failed: timed out",
+                "      | timed out | FAILED    | unknown size after). The request failed: timed out. After fixing the cause: etcd-agentctl defragment"
             })
-    void whatEtcdSaysIsDoneIsDoneAndWithoutItsAnswerASmallerFileProvesIt(
-            @Nullable Long after, String error, OperationState state, String expectedText) {
-        DefragmentOutcome outcome = new DefragmentOutcome(40_960, Optional.ofNullable(after), error);
+    void state_succeedsIfCallSucceededOrFileShrank(
+            @Nullable Long after, @Nullable String error, OperationState state, String expectedText) {
+        DefragmentOutcome outcome =
+                new DefragmentOutcome(40_960, Optional.ofNullable(after), Optional.ofNullable(error));
 
         assertEquals(state, outcome.state());
         assertEquals(
@@ -36,6 +36,7 @@ class DefragmentOutcomeTest {
                         .filter(size -> state == OperationState.SUCCEEDED)
                         .map(size -> new DbSizeChange(40_960, size)),
                 outcome.space());
-        assertTrue(outcome.message(NODE).contains(expectedText), outcome.message(NODE));
+        String message = outcome.notice("m1").text();
+        assertTrue(message.contains(expectedText), message);
     }
 }

@@ -7,26 +7,25 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.operation.replace.MemberReplacement.CatchUp;
 import io.etcdagent.daemon.testing.Observations;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Tests when the joining member m2 has caught up with the leader m1. */
+/** m1 is the leader, and m2 is the joining member. */
 class CatchUpTest {
 
     private final CatchUp catchUp = new CatchUp(Observations.id(2));
 
     @Test
-    void itIsThereWhenItHasAppliedWhatTheLeaderHadCommittedAtFirst() {
+    void update_initialCommitIndexApplied_isDone() {
         assertFalse(update(leader(100), Observations.learner(2, 99)).done());
-        // Later writes do not move the goal.
+        // Later writes do not move the target index.
         assertFalse(update(leader(5_000), Observations.learner(2, 99)).done());
         assertTrue(update(leader(9_000), Observations.learner(2, 100)).done());
     }
 
     @Test
-    void theGoalIsThatOfTheFirstLookAtWhichItAnswers() {
+    void update_fixesTargetWhenMemberFirstResponds() {
         update(leader(10), Observations.unreachable(2));
 
         assertFalse(update(leader(1_000), Observations.learner(2, 10)).done());
@@ -35,27 +34,27 @@ class CatchUpTest {
     }
 
     @Test
-    void withoutALeaderNothingIsKnownToBeEnough() {
+    void update_noLeader_isNotDone() {
         CatchUp.Progress progress =
                 update(Observations.unreachable(1), Observations.voter(3, 100), Observations.learner(2, 100));
         assertFalse(progress.done());
-        assertTrue(progress.message().contains("100 of an unknown number of entries"), progress.message());
+        assertTrue(progress.message().contains("applied 100 entries"), progress.message());
 
         assertFalse(update(leader(200), Observations.learner(2, 199)).done());
         assertTrue(update(leader(200), Observations.learner(2, 200)).done());
     }
 
     @Test
-    void whoAnswersInItsPlaceIsNotIt() {
+    void update_responseFromOtherMember_isIgnored() {
         CatchUp.Progress progress =
                 update(leader(100), withStatusFrom(Observations.learner(2, 100), Observations.learner(3, 100)));
 
         assertFalse(progress.done());
-        assertTrue(progress.message().startsWith("it does not answer yet"), progress.message());
+        assertTrue(progress.message().startsWith("not responding yet"), progress.message());
     }
 
     @Test
-    void beforeItAnswersMoreDataThanEverIsGettingOn() {
+    void update_notResponding_onlyDataGrowthIsProgress() {
         assertTrue(update(1_000, leader(100), Observations.unreachable(2)).progressed());
         for (long size : new long[] {1_000, 10, 1_000}) {
             assertFalse(update(size, leader(100), Observations.unreachable(2)).progressed());
@@ -64,19 +63,19 @@ class CatchUpTest {
     }
 
     @Test
-    void moreAppliedEntriesAreGettingOn() {
+    void update_higherAppliedIndex_isProgress() {
         assertTrue(update(1_000, leader(100), Observations.learner(2, 10)).progressed());
         assertFalse(update(1_000, leader(200), Observations.learner(2, 10)).progressed());
         assertTrue(update(1_000, leader(200), Observations.learner(2, 11)).progressed());
     }
 
     @Test
-    void howFarItIsIsTold() {
+    void update_describesProgress() {
         assertEquals(
-                "it does not answer yet; it has 2.0 MiB of data",
+                "not responding yet (2.0 MiB on disk)",
                 update(2 << 20, leader(100), Observations.unreachable(2)).message());
         assertEquals(
-                "it has applied 40 of 100 entries; it has 2.0 MiB of data",
+                "applied 40 of 100 entries (2.0 MiB on disk)",
                 update(2 << 20, leader(100), Observations.learner(2, 40)).message());
     }
 

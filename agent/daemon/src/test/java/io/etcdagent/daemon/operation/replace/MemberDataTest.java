@@ -36,7 +36,7 @@ class MemberDataTest {
     Path directory;
 
     @Test
-    void dataAndSnapshotOnOneFileSystemMustFitBoth() throws IOException {
+    void check_sameFileSystem_requiresSpaceForDataAndSnapshot() throws IOException {
         createMemberFiles();
 
         DataState.Movable movable = assertMovable(memberData().check(DEAD_ID, 400 * MIB));
@@ -45,14 +45,14 @@ class MemberDataTest {
         assertEquals((400 + 16) * MIB, movable.snapshotRequired());
         assertTrue(movable.free() > 0);
         assertTrue(movable.snapshotFree() > 0);
-        // Other processes write there, too, so the free space changes all the time.
+        // The exact free space is not asserted, because other processes share the file system.
         assertTrue(dataDirectory().isOnSameDevice(directory));
     }
 
     @Test
-    void onTwoFileSystemsEachMustFitItsOwn() throws IOException {
+    void check_separateFileSystems_requiresSpaceOnEach() throws IOException {
         Path tmpfs = Path.of("/dev/shm");
-        assumeTrue(Files.isDirectory(tmpfs) && device(tmpfs) != device(directory), "there are two");
+        assumeTrue(Files.isDirectory(tmpfs) && device(tmpfs) != device(directory), "requires two file systems");
         createMemberFiles();
 
         DataState.Movable movable =
@@ -63,7 +63,7 @@ class MemberDataTest {
     }
 
     @Test
-    void whereItWouldGoIsTold() throws IOException {
+    void check_describesPlannedMove() throws IOException {
         assertEquals("no data", assertMovable(memberData().check(DEAD_ID, 0)).description());
         createMemberFiles();
 
@@ -74,7 +74,7 @@ class MemberDataTest {
     }
 
     @Test
-    void anObstacleIsTold() throws IOException {
+    void check_dataInsideWalDirectory_isImmovable() throws IOException {
         Files.createDirectories(directory.resolve("wal/data/member"));
         MemberData nested = new MemberData(
                 Optional.of(new DataDirectory(directory.resolve("wal/data"), Optional.of(directory.resolve("wal")))),
@@ -90,12 +90,12 @@ class MemberDataTest {
     }
 
     @Test
-    void whereRoomOrDirectoryAreNotKnownNothingIsDone() throws IOException {
+    void check_unknownSpaceOrDirectory_isImmovable() throws IOException {
         MemberData missingStateDirectory =
                 new MemberData(Optional.of(dataDirectory()), directory.resolve("none"), TIME);
         DataState.Immovable unreadable =
                 assertInstanceOf(DataState.Immovable.class, missingStateDirectory.check(DEAD_ID, 0));
-        assertTrue(unreadable.reason().contains("could not be read"), unreadable.reason());
+        assertTrue(unreadable.reason().contains("cannot determine the free disk space"), unreadable.reason());
 
         MemberData withoutDataDirectory = new MemberData(Optional.empty(), directory, TIME);
         DataState.Immovable immovable =
@@ -107,14 +107,14 @@ class MemberDataTest {
     }
 
     @Test
-    void whatWasMovedIsKeptAndFoundAgainByMemberAndTime() throws IOException {
+    void moveAside_isIdempotentAndFoundByMemberAndTime() throws IOException {
         assertEquals(List.of(), memberData().moveAside(DEAD_ID, TIMESTAMP));
         createMemberFiles();
         Path oldData = dataPath().resolve("member.removed-" + DEAD_ID + "-20261127T030000Z");
         assertEquals(List.of(), memberData().findMovedAside(DEAD_ID, TIMESTAMP));
 
         assertEquals(List.of(oldData), memberData().moveAside(DEAD_ID, TIMESTAMP));
-        assertEquals(List.of(oldData), memberData().moveAside(DEAD_ID, TIMESTAMP), "done already");
+        assertEquals(List.of(oldData), memberData().moveAside(DEAD_ID, TIMESTAMP), "must be idempotent");
 
         assertEquals("a database", Files.readString(oldData.resolve("snap/db")));
         assertEquals(List.of(oldData), memberData().findMovedAside(DEAD_ID, TIMESTAMP));
@@ -122,9 +122,9 @@ class MemberDataTest {
         assertEquals(List.of(), memberData().findMovedAside("8000000000000002", TIMESTAMP));
     }
 
-    /** Tested with a real shell, because operators paste the command into one. */
+    /** Uses a real shell, because operators paste the command into one. */
     @Test
-    void aShellTakesTheCommandThatDeletesWhatIsKeptForWhatItMeans() {
+    void deleteCommand_quotesSpecialCharacters() {
         List<String> names = List.of(
                 "/var/lib/etcd.removed-8e9e05c52164694d-20260301T040506Z",
                 "a b",
@@ -155,20 +155,20 @@ class MemberDataTest {
         assertEquals("<" + String.join("><", names) + ">", Commands.run(List.of("sh", "-c", printCommand)));
     }
 
-    /** Incomplete snapshots are as large as the data, and nobody would ever look for them. */
+    /** Partial snapshots can be as large as the database and would otherwise never be deleted. */
     @Test
-    void aSnapshotThatAnAgentLeftThatDiedMeanwhileIsDroppedAndWhatIsWholeIsKept() throws Exception {
+    void takeSnapshot_deletesOnlyPartialSnapshots() throws Exception {
         Path snapshots = Files.createDirectory(directory.resolve("snapshots"));
-        Files.writeString(snapshots.resolve("earlier.db"), "whole");
-        Files.writeString(snapshots.resolve("died.db.part"), "half");
+        Files.writeString(snapshots.resolve("previous.db"), "complete");
+        Files.writeString(snapshots.resolve("crashed.db.part"), "partial");
         try (TestConnections connections = TestConnections.plain()) {
             assertThrows(
                     SnapshotException.class,
                     () -> memberData()
-                            .takeSnapshot(connections.get(URI.create("http://127.0.0.1:1")), "now", () -> {}));
+                            .takeSnapshot(connections.get(URI.create("http://127.0.0.1:1")), "current", () -> {}));
         }
 
-        assertEquals(Set.of("earlier.db"), FileTree.of(snapshots).names());
+        assertEquals(Set.of("previous.db"), FileTree.of(snapshots).names());
     }
 
     private MemberData memberData() {

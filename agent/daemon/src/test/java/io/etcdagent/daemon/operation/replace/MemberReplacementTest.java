@@ -23,6 +23,7 @@ import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -37,29 +38,28 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests how the recovery of m1 compares its data at the end. All members have 8 GiB, and m2 is the leader. */
+/** Tests the final data comparison in the recovery of m1. All databases are 8 GiB, and m2 is the leader. */
 @Timeout(600)
 final class MemberReplacementTest {
 
     private static final long DB_SIZE = 8L << 30;
 
-    /** Advances when somebody waits, and while a member hashes its keys. */
+    /** The fake clock, which advances on every sleep and while a member is hashing. */
     private final AtomicLong now = new AtomicLong();
 
     private final Time time = new AcceleratedTime(now::get, this::advanceClock);
 
-    /** The members that were asked for their hashes, in order. */
     private final List<URI> hashedEndpoints = new CopyOnWriteArrayList<>();
 
     private final RecordingUnit unit = new RecordingUnit(time::nanos);
 
-    /** Whether m1 dies while it hashes its keys, and cannot be started. */
+    /** Whether m1 crashes while hashing and then cannot be started. */
     private boolean crashWhileHashing;
 
     private Duration hashDuration = Duration.ofMinutes(20);
     private long m3Hash = 1;
 
-    /** Somebody accepts any difference as soon as that is possible. */
+    /** Acknowledges a mismatch as soon as one is reported. */
     private Runnable onSleep = () -> {};
 
     private void advanceClock(Duration duration) {
@@ -68,52 +68,52 @@ final class MemberReplacementTest {
     }
 
     @Test
-    void twoMembersGetTheTimeThatTheyNeedAndTheLeaderIsLeftAlone() throws Exception {
+    void compare_slowHashing_succeedsWithoutUsingLeader() throws Exception {
         OperationResult result = replacement().resume();
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
-        assertTrue(result.message().contains("the same hash as those of m3"), result.message());
+        assertTrue(result.message().contains("matches that of m3"), result.message());
         assertEquals(List.of(Observations.endpoint(1), Observations.endpoint(3)), hashedEndpoints);
     }
 
     @Test
-    void aMemberThatNeedsTooLongIsNotAskedAgainAndTheRecoveryEnds() throws Exception {
+    void compare_hashTimesOut_succeedsWithoutRetry() throws Exception {
         hashDuration = Duration.ofHours(1);
 
         OperationResult result = replacement().resume();
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertFalse(result.unfinished());
-        assertTrue(result.message().contains("could not be compared"), result.message());
+        assertTrue(result.message().contains("Cannot compare its data"), result.message());
         assertTrue(result.message().contains("etcdctl --command-timeout=10m endpoint hashkv"), result.message());
         assertEquals(List.of(Observations.endpoint(1)), hashedEndpoints);
     }
 
     @Test
-    void aMemberThatDiesMeanwhileIsStartedAndTheRecoveryGoesOn() throws Exception {
+    void compare_memberCrashes_startsItAndStaysUnfinished() throws Exception {
         crashWhileHashing = true;
         hashDuration = Duration.ofHours(1);
 
         OperationResult result = replacement().resume();
 
         assertTrue(result.unfinished(), result.message());
-        assertTrue(result.message().contains("unit-active"), result.message());
+        assertTrue(result.gates().stream().anyMatch(gate -> gate.is(GateId.UNIT_ACTIVE)), result::toString);
         assertTrue(unit.startCount() > 0);
     }
 
     @Test
-    void aDifferenceIsFoundOnceAndWaitsForAPerson() throws Exception {
+    void compare_mismatch_waitsForAcknowledgementAndFails() throws Exception {
         m3Hash = 7;
 
         OperationResult result = replacement().resume();
 
         assertEquals(OperationState.FAILED, result.state(), result.message());
         assertFalse(result.unfinished());
-        assertTrue(result.message().contains("which was accepted"), result.message());
+        assertTrue(result.message().contains("acknowledged the mismatch"), result.message());
         assertEquals(List.of(Observations.endpoint(1), Observations.endpoint(3)), hashedEndpoints);
     }
 
-    /** The last phases of a recovery whose new member has joined. */
+    /** Returns a replacement that resumes after the new member has joined. */
     private MemberReplacement replacement() {
         OperationCheckpoint checkpoint = EngineFixture.checkpoint(OperationKind.RECOVER, Phase.COMPARE, null, null)
                 .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
@@ -167,15 +167,15 @@ final class MemberReplacementTest {
         }
         if (hashDuration.compareTo(timeout) > 0) {
             now.addAndGet(timeout.toNanos());
-            throw new EtcdException(EtcdException.Kind.TIMEOUT, "no answer within " + timeout.toSeconds() + " s");
+            throw new EtcdException(EtcdException.Kind.TIMEOUT, "timed out after " + timeout.toSeconds() + " s");
         }
         now.addAndGet(hashDuration.toNanos());
         return new KvHash(endpoint.equals(Observations.endpoint(3)) ? m3Hash : 1, 50, revision);
     }
 
     /**
-     * Members that know their hashes, and no disruption record. They are not real, because nobody can wait in a test
-     * until 8 GiB are hashed. {@code RecoverIT} compares the data of real ones. Any other call fails.
+     * Fake members that serve only hashes and an absent disruption record, because really hashing 8 GiB would take too
+     * long. {@code RecoverIT} covers the comparison with real members.
      */
     private final class FakeConnections implements EtcdConnections {
 

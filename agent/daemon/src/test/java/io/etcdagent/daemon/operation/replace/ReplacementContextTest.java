@@ -17,37 +17,37 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Tests which member is removed and which one is added if m1 of three members is dead. */
+/** m1 is the dead local member of a three-member cluster. */
 class ReplacementContextTest {
 
     private static final ConfiguredMember M1 =
             new ConfiguredMember("m1", List.of(peerUrl(1)), Optional.of(Observations.id(1)));
 
     @Test
-    void theDeadMemberGoesAndANewOneIsAdded() {
+    void plan_deadMember_isRemoved() {
         assertEquals(
                 new ReplacementPlan(Observations.id(1).hex(), null, false),
                 withHealthyPeers(Observations.unreachable(1)).plan());
     }
 
     @Test
-    void whatAnEarlierAttemptLeftIsUsedOrGoes() {
+    void plan_unstartedEntry_isReusedOrRemoved() {
         Optional<MemberId> none = Optional.empty();
         Optional<MemberId> leftover = Optional.of(Observations.id(7));
-        assertPlan(none, none, withHealthyPeers(), "it is off the list already");
-        assertPlan(none, leftover, withHealthyPeers(unstarted(7, true)), "a learner is used");
+        assertPlan(none, none, withHealthyPeers(), "the dead member was already removed");
+        assertPlan(none, leftover, withHealthyPeers(unstarted(7, true)), "an unstarted learner is reused");
         assertPlan(
                 leftover,
                 none,
                 withHealthyPeers(unstarted(7, false)),
-                "the vote of a voter that never joined is one less to lose");
+                "an unstarted voter is removed, because it counts toward the quorum");
         ReplacementContext withoutLearners =
                 context(unstarted(7, false), memberWithVersion(2, "3.3.27"), memberWithVersion(3, "3.3.27"));
-        assertPlan(none, leftover, withoutLearners, "no member can be a learner");
+        assertPlan(none, leftover, withoutLearners, "an unstarted voter is reused if learners are unsupported");
     }
 
     @Test
-    void onlyALearnerThatHadJoinedStaysALearner() {
+    void plan_onlyStartedLearnerStaysLearner() {
         assertTrue(withHealthyPeers(Observations.learner(1, 5)).plan().staysLearner());
         assertFalse(withHealthyPeers(unstarted(7, true)).plan().staysLearner());
         assertFalse(withHealthyPeers(Observations.unreachable(1)).plan().staysLearner());
@@ -60,7 +60,7 @@ class ReplacementContextTest {
     }
 
     @Test
-    void learnersAreThereWhereEveryMemberIsSeenToKnowThem() {
+    void supportsLearners_requiresVersion34OnAllMembers() {
         for (String version : List.of("3.4.0", "3.4.23", "3.5.16", "3.6.0", "4.0.0")) {
             assertTrue(supportsLearners(version, version), version);
         }
@@ -70,7 +70,7 @@ class ReplacementContextTest {
         assertFalse(
                 context(Observations.unreachable(1), Observations.unreachable(2))
                         .supportsLearners(),
-                "nobody tells its version");
+                "no member reports a version");
     }
 
     private static boolean supportsLearners(String version2, String version3) {
@@ -79,18 +79,18 @@ class ReplacementContextTest {
     }
 
     @Test
-    void theRemovedMemberIsStillListedUntilItIsNot() {
+    void memberToRemove_isPresentOnlyWhileListed() {
         ReplacementContext before = withHealthyPeers(Observations.unreachable(1));
 
         assertEquals(
                 Optional.of(Observations.id(1)),
                 before.memberToRemove(before.plan()).map(Member::id));
         assertEquals(Optional.empty(), withHealthyPeers().memberToRemove(before.plan()));
-        assertEquals(Optional.empty(), before.memberToRemove(withHealthyPeers().plan()), "nothing is to be removed");
+        assertEquals(Optional.empty(), before.memberToRemove(withHealthyPeers().plan()), "the plan removes no member");
     }
 
     @Test
-    void whatIsToGoNeverTakesThePlaceOfTheDeadMember() {
+    void newMember_neverReturnsMemberToRemove() {
         for (ReplacementContext before :
                 List.of(withHealthyPeers(Observations.unreachable(1)), withHealthyPeers(unstarted(7, false)))) {
             assertEquals(Optional.empty(), before.newMember(before.plan()));
@@ -98,7 +98,7 @@ class ReplacementContextTest {
     }
 
     @Test
-    void theNewMemberIsFoundByItsUrlAlsoWhenTheAnswerToTheAdditionWasLost() {
+    void newMember_addResponseLost_isFoundByPeerUrl() {
         ReplacementPlan replacement =
                 withHealthyPeers(Observations.unreachable(1)).plan();
 
@@ -109,7 +109,7 @@ class ReplacementContextTest {
     }
 
     @Test
-    void onlyWhoWasAddedCanHaveBeenTakenOff() {
+    void wasNewMemberRemoved_requiresAddedMemberMissingFromList() {
         ReplacementContext observations = withHealthyPeers();
         assertFalse(observations.wasNewMemberRemoved(new ReplacementPlan(null, null, false)));
         assertTrue(observations.wasNewMemberRemoved(
@@ -121,14 +121,14 @@ class ReplacementContextTest {
     // ---- ETCD_INITIAL_CLUSTER ----
 
     @Test
-    void etcdIsToldAllOthersAndItself() {
+    void initialCluster_listsPeersAndLocalMember() {
         String expected = "m2=http://127.0.0.2:2380,m3=http://127.0.0.3:2380,m1=http://127.0.0.1:2380";
 
         assertEquals(
                 expected,
                 initialCluster(Observations.unreachable(1), Observations.voter(2, 9), Observations.voter(3, 9)),
                 "before the removal");
-        assertEquals(expected, initialCluster(Observations.voter(2, 9), Observations.voter(3, 9)), "after it");
+        assertEquals(expected, initialCluster(Observations.voter(2, 9), Observations.voter(3, 9)), "after the removal");
         assertEquals(
                 expected,
                 initialCluster(unstarted(7, true), Observations.voter(2, 9), Observations.voter(3, 9)),
@@ -136,18 +136,18 @@ class ReplacementContextTest {
         assertEquals(
                 expected,
                 initialCluster(Observations.voter(2, 9), Observations.learner(3, 9)),
-                "a learner is a member like others");
+                "learners are included");
     }
 
     @Test
-    void eachUrlOfAMemberIsToldUnderItsName() {
+    void initialCluster_listsAllUrlsOfPeer() {
         assertEquals(
                 "m2=http://127.0.0.2:2380,m2=http://127.0.0.8:2380,m1=http://127.0.0.1:2380",
                 initialCluster(namedMember(2, "m2", peerUrl(2), peerUrl(8))));
     }
 
     @Test
-    void itsOwnUrlsAreAllTold() {
+    void initialCluster_listsAllLocalUrls() {
         ConfiguredMember multipleUrls =
                 new ConfiguredMember("m1", List.of(peerUrl(1), peerUrl(9)), Optional.of(Observations.id(1)));
         ReplacementContext context = new ReplacementContext(
@@ -157,17 +157,17 @@ class ReplacementContextTest {
                 "m2=http://127.0.0.2:2380,m1=http://127.0.0.1:2380,m1=http://127.0.0.9:2380", context.initialCluster());
     }
 
-    /** Somebody may add a member after the point of no return, and etcd requires it in the list. */
+    /** A member may be added externally after the point of no return, and etcd requires it in the list. */
     @Test
-    void anotherThatWasAddedAndHasNotJoinedIsToldToo() {
+    void initialCluster_unstartedPeer_isListedById() {
         assertEquals(
                 "m2=http://127.0.0.2:2380,8000000000000004=http://127.0.0.4:2380,m1=http://127.0.0.1:2380",
                 initialCluster(Observations.voter(2, 9), namedMember(4, "", peerUrl(4))));
     }
 
-    /** etcd treats all URLs with one name as one member, and then misses the other. */
+    /** etcd would merge entries with the same name into one member and then reject the list. */
     @Test
-    void membersOfOneNameAreToldApart() {
+    void initialCluster_duplicateNames_areListedById() {
         assertEquals(
                 "8000000000000002=http://127.0.0.2:2380,8000000000000003=http://127.0.0.3:2380,"
                         + "m1=http://127.0.0.1:2380",
@@ -188,7 +188,7 @@ class ReplacementContextTest {
         return new ReplacementContext(M1, Observations.clusterView(1, observations));
     }
 
-    /** These members, and the healthy members m2 and m3. */
+    /** Returns a context with the given members and the healthy members m2 and m3. */
     private static ReplacementContext withHealthyPeers(MemberObservation... members) {
         return context(Stream.concat(Stream.of(members), Stream.of(Observations.voter(2, 9), Observations.voter(3, 9)))
                 .toArray(MemberObservation[]::new));
@@ -198,7 +198,7 @@ class ReplacementContextTest {
         return URI.create("http://127.0.0." + number + ":2380");
     }
 
-    /** An entry at m1's URL that never joined. */
+    /** Returns an entry with m1's peer URL that was added but never started. */
     private static MemberObservation unstarted(int number, boolean learner) {
         return unreachable(new Member(Observations.id(number), "", List.of(peerUrl(1)), List.of(), learner));
     }

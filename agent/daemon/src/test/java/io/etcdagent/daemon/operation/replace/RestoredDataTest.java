@@ -22,7 +22,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests how the restored data is put in place. RebuildIT has etcd's own program restore it. */
+/** Tests how staged data is installed. {@code RebuildIT} covers the restore with etcd's own tool. */
 class RestoredDataTest {
 
     private static final String SUFFIX = "removed-op-1";
@@ -37,7 +37,7 @@ class RestoredDataTest {
         settings.put("name", "m1");
         settings.put("initial-advertise-peer-urls", "http://127.0.0.1:2380");
         LocalMember member = new LocalMember(
-                EtcdSettings.of(settings, "in a test", directory),
+                EtcdSettings.of(settings, "test", directory),
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
@@ -57,7 +57,7 @@ class RestoredDataTest {
     }
 
     @Test
-    void theNewDataIsPutInThePlaceOfTheOldWhichIsKept() throws IOException {
+    void install_replacesAndKeepsOldData() throws IOException {
         write("data/member/db", "old");
         write("data/restored-by-etcd-agent/member/db", "new");
 
@@ -72,7 +72,7 @@ class RestoredDataTest {
     }
 
     @Test
-    void thePointOfNoReturnIsTheFirstRenameEvenWithoutOldData() throws IOException {
+    void hasRenamed_noOldData_isTrueAfterInstall() throws IOException {
         write("data/restored-by-etcd-agent/member/db", "new");
         RebuildManifest manifest = new RebuildManifest(
                 new RebuildParameters(null, "c", false), new PreStopState(true, 1, 2), List.of(), 3, 4, 5);
@@ -85,11 +85,11 @@ class RestoredDataTest {
         assertEquals(List.of(), restoredData().findMovedAside(SUFFIX));
 
         restoredData().deleteStaged();
-        assertFalse(restoredData().hasRenamed(SUFFIX), "dropped data is not data in place");
+        assertFalse(restoredData().hasRenamed(SUFFIX), "deleted data must not count as installed");
     }
 
     @Test
-    void theFingerprintShowsThatEtcdHasCreatedOrWrittenData() throws IOException {
+    void fingerprint_changesWhenDataIsCreatedOrModified() throws IOException {
         List<String> withoutData = restoredData().fingerprint();
         write("data/member/wal/0000000000000000-0000000000000000.wal", "log");
         write("data/member/snap/db", "old");
@@ -103,7 +103,7 @@ class RestoredDataTest {
     }
 
     @Test
-    void theNewRevisionIsAboveAllThatWereServedWhateverTheClockSays() {
+    void targetRevision_exceedsOldRevisionsRegardlessOfClock() {
         Instant now = Instant.parse("2026-12-01T00:00:00Z");
         long first = RestoredData.targetRevision(24, now);
 
@@ -115,7 +115,7 @@ class RestoredDataTest {
     }
 
     @Test
-    void etcdsDefaultTokenNamesNoCluster() {
+    void clusterToken_defaultToken_isEmpty() {
         settings.put("initial-cluster-token", "etcd-cluster");
         assertEquals(Optional.empty(), restoredData().clusterToken());
 
@@ -123,49 +123,49 @@ class RestoredDataTest {
         assertEquals(Optional.of("production"), restoredData().clusterToken());
     }
 
-    /** That etcd created a member directory while there was none. */
+    /** An etcd that starts between the renames creates a new member directory. */
     @Test
-    void whatAnEtcdLeavesThatIsStartedInBetweenIsMovedAsideToo() throws IOException {
+    void install_memberDirectoryRecreated_movesItAsideToo() throws IOException {
         write("data/member.removed-op-1-1/db", "old");
-        write("data/member/db", "of a moment");
+        write("data/member/db", "recreated");
         write("data/restored-by-etcd-agent/member/db", "new");
 
         restoredData().install(SUFFIX);
 
         assertEquals("new", read("data/member/db"));
         assertEquals("old", read("data/member.removed-op-1-1/db"));
-        assertEquals("of a moment", read("data/member.removed-op-1-2/db"));
+        assertEquals("recreated", read("data/member.removed-op-1-2/db"));
     }
 
     @Test
-    void aLogInADirectoryOfItsOwnGoesWithItsDatabase() throws IOException {
+    void install_separateWalDirectory_replacesBoth() throws IOException {
         settings.put("wal-dir", directory.resolve("wal").toString());
         write("data/member/db", "old");
-        write("wal/0.wal", "old log");
+        write("wal/0.wal", "old WAL");
         write("data/restored-by-etcd-agent/member/db", "new");
-        write("wal.restored-by-etcd-agent/0.wal", "new log");
+        write("wal.restored-by-etcd-agent/0.wal", "new WAL");
 
         restoredData().install(SUFFIX);
 
         assertEquals("new", read("data/member/db"));
-        assertEquals("new log", read("wal/0.wal"));
-        assertEquals("old log", read("wal.removed-op-1-1/0.wal"));
+        assertEquals("new WAL", read("wal/0.wal"));
+        assertEquals("old WAL", read("wal.removed-op-1-1/0.wal"));
     }
 
     @Test
-    void aCrashBetweenDatabaseAndLogIsMadeGood() throws IOException {
+    void install_crashBetweenRenames_completesInstallation() throws IOException {
         settings.put("wal-dir", directory.resolve("wal").toString());
         write("data/member/db", "new");
-        write("wal.restored-by-etcd-agent/0.wal", "new log");
+        write("wal.restored-by-etcd-agent/0.wal", "new WAL");
 
         restoredData().install(SUFFIX);
 
         assertEquals("new", read("data/member/db"));
-        assertEquals("new log", read("wal/0.wal"));
+        assertEquals("new WAL", read("wal/0.wal"));
     }
 
     @Test
-    void whatIsNotPutInPlaceIsDeletedAndTheOldDataStays() throws IOException {
+    void deleteStaged_keepsOldData() throws IOException {
         write("data/member/db", "old");
         write("data/restored-by-etcd-agent/member/db", "new");
 
@@ -176,14 +176,14 @@ class RestoredDataTest {
     }
 
     @Test
-    void whereThereIsNoDataThatIsSaid() {
+    void source_missingDatabase_reportsPath() {
         String blocker = restoredData().source(Optional.empty()).error().orElseThrow();
 
         assertTrue(blocker.contains(directory.resolve("data/member/snap/db") + " does not exist"), blocker);
     }
 
     @Test
-    void whatIsNoDatabaseIsDamaged() throws IOException {
+    void findCorruption_invalidFile_reportsPath() throws IOException {
         write("data/member/snap/db", "old");
 
         String corruption = restoredData().findCorruption(Optional.empty()).orElseThrow();
@@ -191,15 +191,15 @@ class RestoredDataTest {
         assertTrue(corruption.contains("data/member/snap/db"), corruption);
     }
 
-    /** The agent's service has its own /tmp. */
+    /** The agent's unit has a private /tmp. */
     @Test
-    void whereABackupMustNotBeIsSaid() {
+    void source_backupInTmp_explainsSandbox() {
         String blocker = restoredData()
                 .source(Optional.of("/tmp/no-such-backup.db"))
                 .error()
                 .orElseThrow();
 
-        assertTrue(blocker.startsWith("There is no usable data: /tmp/no-such-backup.db does not exist."), blocker);
-        assertTrue(blocker.contains("sees nothing of /tmp"), blocker);
+        assertTrue(blocker.startsWith("Cannot use the source data: /tmp/no-such-backup.db does not exist."), blocker);
+        assertTrue(blocker.contains("outside /tmp"), blocker);
     }
 }

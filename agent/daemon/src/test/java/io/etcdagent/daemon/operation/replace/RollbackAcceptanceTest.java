@@ -19,7 +19,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Which cluster may be accepted. */
 class RollbackAcceptanceTest {
 
     private static final MemberList RESTORED = new MemberList(new ClusterId(0x1f), List.of(member(9, "m1", false)));
@@ -31,7 +30,7 @@ class RollbackAcceptanceTest {
 
     @ParameterizedTest
     @CsvSource({
-        // the other two members, force, accepted
+        // liveness of m2, liveness of m3, force, accepted
         "DEAD, DEAD, false, true",
         "DEAD, ALIVE, false, true",
         "ALIVE, UNKNOWN, false, false",
@@ -39,7 +38,7 @@ class RollbackAcceptanceTest {
         "UNKNOWN, UNKNOWN, true, true",
         "ALIVE, ALIVE, true, false"
     })
-    void aNewClusterIsAcceptedOnlyIfThePreviousOneCannotHaveAQuorum(
+    void selectRestoredCluster_requiresOldClusterWithoutQuorum(
             Liveness second, Liveness third, boolean force, boolean accepted) throws RequestRefusedException {
         ClusterView view = restoredLocally()
                 .unreachable(2, second)
@@ -57,7 +56,7 @@ class RollbackAcceptanceTest {
     }
 
     @Test
-    void twoLiveClustersAreNeverAccepted() {
+    void selectRestoredCluster_twoRunningClusters_isRefused() {
         OtherCluster atPeerEndpoint = new OtherCluster(
                 Observations.endpoint(2), new MemberList(RESTORED.clusterId(), List.of(member(8, "m2", false))));
         for (ClusterView view : List.of(
