@@ -6,12 +6,11 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The program that a test starts as an agent.
+ * The program that a test launches as an agent.
  *
- * @param mainClass a class on the tests' class path, or the absolute path of a program
- * @param environment variables in addition to the agent's settings; the agent refuses {@code ETCD_AGENT_} variables
- *     that it does not know
- * @param launcher a command that runs that of the agent; it must replace itself by the agent, which then has its pid
+ * @param mainClass a class on the test class path, or the absolute path of an executable
+ * @param environment additional environment variables; the agent rejects unknown {@code ETCD_AGENT_} variables
+ * @param launcher a wrapper command, which must exec the agent so that the PID stays the same
  */
 public record AgentProgram(String mainClass, Map<String, String> environment, List<String> launcher) {
 
@@ -27,12 +26,12 @@ public record AgentProgram(String mainClass, Map<String, String> environment, Li
         return new AgentProgram("io.etcdagent.daemon.ChildProcessMain", Map.of());
     }
 
-    /** A program on disk, as an operator has it. It survives the end of our terminal, and Ctrl-C does not reach it. */
+    /** Returns an installed executable. It runs in its own session, unaffected by Ctrl-C or a closed terminal. */
     public static AgentProgram ofExecutable(Path program, Map<String, String> environment) {
         return new AgentProgram(program.toAbsolutePath().toString(), environment, List.of("setsid"));
     }
 
-    /** The whole command. The options are used only if the program runs in a JVM of the tests. */
+    /** Returns the command line. The JVM options are ignored for an executable. */
     List<String> command(List<String> jvmOptions) {
         List<String> command = new ArrayList<>(launcher);
         if (!mainClass.startsWith("/")) {

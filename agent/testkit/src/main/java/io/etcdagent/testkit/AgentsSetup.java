@@ -4,14 +4,14 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * How to set up the agents and members of a test.
+ * The configuration of a {@link TestAgents} cluster.
  *
- * @param size how many agents, each with a member of its own
- * @param links whether agents reach every member, their own included, only through a {@link Link}
- * @param program the agent, unless a start names another one
- * @param etcdSettings additional settings of etcd, as environment variables
- * @param remoteCa if present, agents also serve other machines; signs the certificates of agents and their clients
- * @param embedded starts agents in the test's own process, in place of the program
+ * @param size the number of agents, each with its own member
+ * @param links whether all connections from agents to members go through a {@link Link}
+ * @param program the default agent program
+ * @param etcdSettings additional environment variables for etcd
+ * @param remoteCa if present, enables the remote listeners and signs the server and client certificates
+ * @param embedded if present, runs the agents in the test JVM instead of launching {@code program}
  */
 public record AgentsSetup(
         int size,
@@ -22,30 +22,30 @@ public record AgentsSetup(
         Optional<EmbeddedAgent> embedded) {
 
     /**
-     * An agent in the test's own process. It starts in a tenth of a second instead of two, but it cannot be killed or
-     * frozen. For that, a test ends it and starts it again as a program ({@link TestAgent#start(AgentProgram)}).
+     * Runs an agent in the test JVM. It starts in 0.1 s instead of 2 s, but cannot be killed or frozen; tests that need
+     * that restart it as a process with {@link TestAgent#start(AgentProgram)}.
      */
     @FunctionalInterface
     public interface EmbeddedAgent {
 
         /**
-         * Starts the agent. Closing the result ends it, and leaves its etcd running.
+         * Starts the agent. Closing the result stops the agent but not its etcd.
          *
-         * @param settings the environment that the program would have
+         * @param settings the agent's environment variables
          */
         AutoCloseable start(Map<String, String> settings) throws Exception;
     }
 
-    /** The port on which agents serve other machines. */
+    /** The port of the remote listener. */
     public static final int REMOTE_PORT = 2390;
 
-    /** The common name of a remote client that may do everything. */
+    /** The common name of the client with the operate role. */
     public static final String OPERATOR = "operator";
 
-    /** The common name of a remote client that may only read. */
+    /** The common name of the client with the observe role. */
     public static final String OBSERVER = "observer";
 
-    /** That many agents as they are shipped, without links. */
+    /** Returns the default setup with the given number of agents. */
     public static AgentsSetup of(int size) {
         return new AgentsSetup(size, false, AgentProgram.defaults(), Map.of(), Optional.empty(), Optional.empty());
     }
@@ -62,15 +62,12 @@ public record AgentsSetup(
         return new AgentsSetup(size, links, newProgram, etcdSettings, remoteCa, embedded);
     }
 
-    /** Agents that also serve other machines, over TLS. */
+    /** Enables the remote TLS listeners. */
     public AgentsSetup withRemoteAccess(TestCertificates ca) {
         return new AgentsSetup(size, links, program, etcdSettings, Optional.of(ca), embedded);
     }
 
-    /**
-     * Agents in the test's own process. They cannot have links, because the hosts file for those is one for a whole
-     * JVM.
-     */
+    /** Runs the agents in the test JVM. Incompatible with links, which need a separate hosts file per JVM. */
     public AgentsSetup withEmbedded(EmbeddedAgent agent) {
         return new AgentsSetup(size, links, program, etcdSettings, remoteCa, Optional.of(agent));
     }

@@ -4,23 +4,23 @@ import java.time.Duration;
 import java.util.concurrent.Callable;
 import java.util.function.Predicate;
 
-/** Waits for a condition until a deadline. If it fails, the message contains what was last seen. */
+/** Polls for a condition. On timeout, the error includes the last result. */
 public final class Await {
 
     private static final long POLL_INTERVAL_MILLIS = 20;
 
-    /** The factor by which a busy machine may be slower than the one for which the times were chosen. */
+    /** All timeouts are scaled by this factor to tolerate a busy machine. */
     private static final int TIMEOUT_MULTIPLIER = 3;
 
     private Await() {}
 
     /**
-     * Looks again and again until the result is good. An exception counts as a result that is not good.
+     * Polls until the result satisfies the condition. An exception from the supplier counts as not satisfied.
      *
-     * @param description the condition, for the message of a failure
-     * @param timeout how long it takes at most on an idle machine; a busy one gets more time
-     * @return the good result
-     * @throws AssertionError if the time is over
+     * @param description the expected condition, for the failure message
+     * @param timeout the expected maximum on an idle machine, before scaling
+     * @return the first result that satisfies the condition
+     * @throws AssertionError on timeout
      */
     public static <T> T until(
             String description, Duration timeout, Callable<? extends T> supplier, Predicate<? super T> condition) {
@@ -40,7 +40,8 @@ public final class Await {
                 lastResult = e.toString();
             }
             if (System.nanoTime() - startNanos > scaledTimeout.toNanos()) {
-                throw new AssertionError(description + ": not within " + scaledTimeout + "; last seen: " + lastResult);
+                throw new AssertionError("Timed out after " + scaledTimeout + " waiting until " + description
+                        + ". Last result: " + lastResult);
             }
             try {
                 Thread.sleep(POLL_INTERVAL_MILLIS);
@@ -57,6 +58,6 @@ public final class Await {
 
     private static AssertionError interrupted(String description, InterruptedException cause) {
         Thread.currentThread().interrupt();
-        return new AssertionError(description + ": interrupted while waiting", cause);
+        return new AssertionError("Interrupted while waiting until " + description, cause);
     }
 }

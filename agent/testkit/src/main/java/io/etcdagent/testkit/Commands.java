@@ -14,7 +14,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
-/** Runs commands, and waits for their end. */
+/** Runs external commands synchronously. */
 public final class Commands {
 
     private static final long TIMEOUT_SECONDS = 60;
@@ -22,9 +22,9 @@ public final class Commands {
     private Commands() {}
 
     /**
-     * Runs a class of the tests' class path in a JVM of its own, and returns what it prints.
+     * Runs a class from the test class path in a separate JVM and returns its output.
      *
-     * @param heap as in {@code -Xmx64m}
+     * @param heap the value for {@code -Xmx}, such as {@code 64m}
      */
     public static String runJava(String heap, Class<?> program, String... arguments) {
         List<String> command = new ArrayList<>(List.of(
@@ -38,7 +38,7 @@ public final class Commands {
         return run(command);
     }
 
-    /** Writes a shell script that can be run, and that only its owner can change. Creates its directory if needed. */
+    /** Writes a shell script with mode 755, creating its directory if necessary. */
     public static Path writeScript(Path file, String commands) {
         FileAttribute<Set<PosixFilePermission>> permissions =
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwxr-xr-x"));
@@ -51,7 +51,11 @@ public final class Commands {
         }
     }
 
-    /** Returns the output of the command. If it fails, an {@link IllegalStateException} contains the output. */
+    /**
+     * Runs a command and returns its combined stdout and stderr.
+     *
+     * @throws IllegalStateException if the command fails; the message includes the output
+     */
     public static String run(List<String> command) {
         try {
             Process process =
@@ -60,7 +64,7 @@ public final class Commands {
             CompletableFuture.delayedExecutor(TIMEOUT_SECONDS, TimeUnit.SECONDS).execute(process::destroyForcibly);
             String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
             if (process.waitFor() != 0) {
-                throw new IllegalStateException(command + " ended with " + process.exitValue() + ": " + output);
+                throw new IllegalStateException(command + " exited with status " + process.exitValue() + ": " + output);
             }
             return output;
         } catch (IOException e) {

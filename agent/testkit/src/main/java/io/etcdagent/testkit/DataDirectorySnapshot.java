@@ -4,21 +4,19 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 
-/**
- * The data directory of an etcd, and a copy of it to which it can be rolled back. etcd must be down for both methods.
- */
+/** Saves and restores a copy of a data directory, to simulate a disk rollback. etcd must be stopped for both. */
 public record DataDirectorySnapshot(Path dataDirectory, Path copyDirectory) {
 
     public DataDirectorySnapshot(Path dataDirectory) {
-        this(dataDirectory, dataDirectory.resolveSibling("data-of-before"));
+        this(dataDirectory, dataDirectory.resolveSibling("data.old"));
     }
 
-    /** Makes a copy of the present state. It replaces an earlier copy. */
+    /** Copies the data directory, replacing any previous copy. */
     public void save() {
         replace(copyDirectory, dataDirectory);
     }
 
-    /** Replaces the data directory by the copy. */
+    /** Replaces the data directory with the copy. */
     public void restore() {
         replace(dataDirectory, copyDirectory);
     }
@@ -27,7 +25,7 @@ public record DataDirectorySnapshot(Path dataDirectory, Path copyDirectory) {
         if (Files.exists(target)) {
             FileTree.delete(target);
         }
-        // Segments of the log are files of 64 MB that are mostly empty.
+        // WAL segments are 64 MB and mostly zeros.
         Commands.run(List.of("cp", "-a", "--sparse=always", source.toString(), target.toString()));
     }
 }

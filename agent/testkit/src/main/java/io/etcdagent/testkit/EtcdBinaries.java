@@ -7,13 +7,13 @@ import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** The real etcd that the tests run: in the directory {@code ETCD_AGENT_TEST_ETCD_BIN}, or in {@code /usr/bin}. */
+/** Locates the etcd binaries under test, in {@code ETCD_AGENT_TEST_ETCD_BIN} or {@code /usr/bin}. */
 public final class EtcdBinaries {
 
     private static final Path DIRECTORY = Path.of(System.getenv().getOrDefault("ETCD_AGENT_TEST_ETCD_BIN", "/usr/bin"));
     private static final Pattern VERSION_PATTERN = Pattern.compile("etcd Version: (\\S+)");
 
-    /** Read only once, because the settings of each member of each cluster depend on it. */
+    /** Cached, because it is needed for every member that is started. */
     private static final Supplier<String> CACHED_VERSION = Suppliers.memoize(EtcdBinaries::readVersion);
 
     private EtcdBinaries() {}
@@ -22,7 +22,6 @@ public final class EtcdBinaries {
         return DIRECTORY.resolve("etcd");
     }
 
-    /** The number after {@code 3.} in its version. */
     public static int minorVersion() {
         return Integer.parseInt(version().split("[.]", -1)[1]);
     }
@@ -31,7 +30,7 @@ public final class EtcdBinaries {
         return DIRECTORY.resolve("etcdctl");
     }
 
-    /** The version that etcd reports, such as {@code 3.5.16}. */
+    /** Returns the etcd version, such as {@code 3.5.16}. */
     public static String version() {
         return CACHED_VERSION.get();
     }
@@ -40,7 +39,7 @@ public final class EtcdBinaries {
         String output = Commands.run(List.of(etcd().toString(), "--version"));
         Matcher matcher = VERSION_PATTERN.matcher(output);
         if (!matcher.find()) {
-            throw new IllegalStateException("no version of etcd in: " + output);
+            throw new IllegalStateException("cannot parse the etcd version from: " + output);
         }
         return matcher.group(1);
     }

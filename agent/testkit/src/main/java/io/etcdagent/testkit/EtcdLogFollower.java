@@ -17,17 +17,17 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Reads the log of a member's etcd ({@code --logger=zap}) while it grows. Only lines about a start or an end count.
- * Their words are the same in etcd 3.4 and 3.5.
+ * Tails an etcd log ({@code --logger=zap}) for startup and shutdown events. The messages are the same in etcd 3.4 and
+ * 3.5.
  */
 final class EtcdLogFollower {
 
     enum EventType {
-        /** A new etcd has started. This is the first line that each start writes with zap. */
+        /** The first line that a new process logs. */
         STARTED("\"msg\":\"configuring peer listeners\""),
-        /** It serves clients. It does so only after it has joined a quorum. */
+        /** The member has joined a quorum and serves clients. */
         SERVING("\"msg\":\"serving client traffic"),
-        /** It received SIGTERM or SIGINT. */
+        /** The process received SIGTERM or SIGINT. */
         SIGNALED("\"msg\":\"received signal; shutting down\"");
 
         private final String marker;
@@ -38,9 +38,9 @@ final class EtcdLogFollower {
     }
 
     /**
-     * A line with an event.
+     * An event from the log.
      *
-     * @param timestamp when it was written, by the clock of that etcd; empty if that cannot be read
+     * @param timestamp the time according to etcd's clock, or empty if it cannot be parsed
      */
     record LogEvent(EventType type, Optional<Instant> timestamp) {}
 
@@ -53,22 +53,22 @@ final class EtcdLogFollower {
     private final Path file;
     private long offset;
 
-    /** Begins at the present end of the file. */
+    /** Starts at the current end of the file. */
     EtcdLogFollower(Path file) {
         this.file = file;
         readNewText();
     }
 
-    /** The events in the complete lines that were added since the last call. */
+    /** Returns the events in the complete lines appended since the last call. */
     List<LogEvent> readNewEvents() {
-        List<LogEvent> lines = new ArrayList<>();
+        List<LogEvent> events = new ArrayList<>();
         for (String line : readNewText().lines().toList()) {
             Arrays.stream(EventType.values())
                     .filter(type -> line.contains(type.marker))
                     .findFirst()
-                    .ifPresent(type -> lines.add(new LogEvent(type, timestamp(line))));
+                    .ifPresent(type -> events.add(new LogEvent(type, timestamp(line))));
         }
-        return lines;
+        return events;
     }
 
     private String readNewText() {

@@ -14,7 +14,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** An etcd member in a process of its own. Its data survives stops and kills until the cluster is closed. */
+/** An etcd member running as a child process. Its data is kept across restarts until the cluster is closed. */
 public final class EtcdProcess {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -56,28 +56,27 @@ public final class EtcdProcess {
         return peerUrl;
     }
 
-    /** The data directory, which etcd creates at its first start. */
+    /** Returns the data directory, which etcd creates on its first start. */
     public Path dataDirectory() {
         return directory.resolve("data");
     }
 
-    /** The output of etcd, from all its starts. */
+    /** Returns the file with the output of all invocations. */
     public Path logFile() {
         return directory.resolve("etcd.log");
     }
 
-    /** The command line of etcd, to run it in another way. */
+    /** Returns the etcd command line. */
     public List<String> command() {
         return command;
     }
 
-    /** Starts the process, and does not wait until the member is healthy. */
+    /** Starts the process without waiting for it to become healthy. */
     public void start() {
         if (isRunning()) {
-            throw new IllegalStateException(name + " runs already");
+            throw new IllegalStateException(name + " is already running");
         }
-        // The kernel kills the member when the thread that started it ends, even if that is because this process was
-        // killed.
+        // Have the kernel kill etcd when the launcher thread exits, even if this JVM is killed.
         List<String> wrappedCommand = new ArrayList<>(List.of("setpriv", "--pdeathsig", "KILL"));
         wrappedCommand.addAll(command);
         ProcessBuilder builder = new ProcessBuilder(wrappedCommand)
@@ -90,16 +89,16 @@ public final class EtcdProcess {
             Thread.currentThread().interrupt();
             throw new IllegalStateException(name + ": interrupted", e);
         } catch (ExecutionException | TimeoutException e) {
-            throw new IllegalStateException(name + " does not start", e);
+            throw new IllegalStateException(name + " failed to start", e);
         }
     }
 
-    /** Ends etcd as systemd does, with SIGTERM, and waits until it is gone. */
+    /** Sends SIGTERM and waits for the process to exit. */
     public void stop() {
         terminate(Process::destroy);
     }
 
-    /** Ends etcd as a crash does, with SIGKILL, and waits until it is gone. */
+    /** Sends SIGKILL and waits for the process to exit. */
     public void kill() {
         terminate(Process::destroyForcibly);
     }
@@ -107,16 +106,16 @@ public final class EtcdProcess {
     private void terminate(Consumer<Process> signal) {
         if (isRunning()) {
             signal.accept(requireProcess());
-            Await.until(name + " is gone", TIMEOUT, () -> !isRunning());
+            Await.until(name + " exits", TIMEOUT, () -> !isRunning());
         }
     }
 
-    /** Freezes etcd: it keeps its connections and answers nothing. */
+    /** Sends SIGSTOP. Connections stay open, but etcd stops responding. */
     public void pause() {
         RunningProcess.of(pid()).orElseThrow().freeze();
     }
 
-    /** Lets etcd continue after {@link #pause}. */
+    /** Resumes etcd after {@link #pause}. */
     public void resume() {
         RunningProcess.of(pid()).orElseThrow().thaw();
     }
@@ -130,26 +129,26 @@ public final class EtcdProcess {
         return requireProcess().pid();
     }
 
-    /** The member's id, unsigned. Waits until the running member reports it. */
+    /** Returns the unsigned member ID, waiting until the member reports it. */
     public long id() {
-        return Await.until(name + " tells its id", TIMEOUT, metrics::id, OptionalLong::isPresent)
+        return Await.until(name + " reports its ID", TIMEOUT, metrics::id, OptionalLong::isPresent)
                 .getAsLong();
     }
 
-    /** Whether the member reads through a quorum and sees no alarm; also false if it does not answer. */
+    /** Returns whether /health reports a quorum and no alarms. False if the member is unreachable. */
     public boolean isHealthy() {
         return metrics.isHealthy();
     }
 
-    /** Whether the member is the leader; also false if it does not answer. */
+    /** Returns whether the member is the leader. False if it is unreachable. */
     public boolean isLeader() {
         return metrics.isLeader();
     }
 
     /**
-     * The sum of a metric's samples; the member must answer.
+     * Returns the sum of a metric's samples.
      *
-     * @param label as on the metrics page, {@code grpc_method="Range"}, or empty for all
+     * @param label a label filter such as {@code grpc_method="Range"}, or empty for all samples
      */
     public double metric(String name, String label) throws IOException {
         return metrics.sum(name, label);

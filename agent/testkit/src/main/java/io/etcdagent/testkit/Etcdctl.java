@@ -7,13 +7,17 @@ import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Runs etcd's own client, as an operator without agents does. */
+/** Runs etcdctl against one endpoint. */
 public record Etcdctl(URI endpoint) {
 
     private static final Pattern REVISION = Pattern.compile("\"revision\":(\\d+)");
     private static final Pattern MEMBER_ADDED = Pattern.compile("Member +([0-9a-f]+) added");
 
-    /** Returns the output of the command. If it fails, an {@link IllegalStateException} contains the output. */
+    /**
+     * Runs a command and returns its output.
+     *
+     * @throws IllegalStateException if the command fails; the message includes the output
+     */
     public String run(String... arguments) {
         List<String> command = new ArrayList<>(List.of(
                 "env",
@@ -26,7 +30,7 @@ public record Etcdctl(URI endpoint) {
         return Commands.run(command);
     }
 
-    /** The revision of the store. Every write increases it, whichever client makes it. */
+    /** Returns the current revision of the store. */
     public long revision() {
         String output = run("get", "any", "--consistency=l", "--write-out=json");
         Matcher revision = REVISION.matcher(output);
@@ -43,21 +47,19 @@ public record Etcdctl(URI endpoint) {
                 .toList();
     }
 
-    /** All values under a prefix, one after the other. */
+    /** Returns the concatenated values under a prefix. */
     public String values(String prefix) {
         return run("get", prefix, "--prefix", "--print-value-only");
     }
 
     public List<String> leases() {
-        // The first line is their number.
+        // Skip the "found N leases" line.
         return run("lease", "list").lines().skip(1).toList();
     }
 
     /**
-     * Adds a learner. Tries again while etcd refuses, which it does until all members have been connected for five
+     * Adds a learner and returns its ID. Retries, because etcd refuses until all members have been connected for five
      * seconds.
-     *
-     * @return its id
      */
     public String addLearner(String name, String peerUrl, Duration timeout) {
         String output = Await.until(
@@ -67,15 +69,12 @@ public record Etcdctl(URI endpoint) {
                 result -> !result.isEmpty());
         Matcher id = MEMBER_ADDED.matcher(output);
         if (!id.find()) {
-            throw new IllegalStateException("no id in " + output);
+            throw new IllegalStateException("no member ID in " + output);
         }
         return id.group(1);
     }
 
-    /**
-     * Removes a member. Tries again while etcd refuses, which it does until the others have been connected for five
-     * seconds.
-     */
+    /** Removes a member. Retries, because etcd refuses until the others have been connected for five seconds. */
     public void removeMember(String id, Duration timeout) {
         Await.until(
                 "etcd accepts the removal",

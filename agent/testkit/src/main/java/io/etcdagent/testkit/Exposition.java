@@ -12,8 +12,8 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
- * A page in Prometheus' text format. It is parsed strictly, and without the tested code: a line of another form, a
- * duplicate series, and a family in two places are errors.
+ * A strict parser for the Prometheus text format, independent of the code under test. Malformed lines, duplicate series
+ * and non-contiguous metric families are errors.
  */
 public record Exposition(Map<String, String> types, Map<String, String> helps, List<Sample> samples) {
 
@@ -27,7 +27,7 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
 
     public static Exposition parse(String page) {
         if (!page.endsWith("\n")) {
-            throw new AssertionError("the last line of the page has no line end");
+            throw new AssertionError("missing trailing newline");
         }
         Map<String, String> types = new TreeMap<>();
         Map<String, String> helps = new TreeMap<>();
@@ -38,7 +38,7 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
             if (comment.matches()) {
                 Map<String, String> target = comment.group(1).equals("HELP") ? helps : types;
                 if (target.put(comment.group(2), comment.group(3)) != null) {
-                    throw new AssertionError("a second time: " + line);
+                    throw new AssertionError("duplicate metadata: " + line);
                 }
             } else if (!line.isEmpty()) {
                 Sample sample = parseSample(line);
@@ -50,14 +50,14 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
             }
         }
         if (new TreeSet<>(families).size() != families.size()) {
-            throw new AssertionError("a family is in two places: " + families);
+            throw new AssertionError("metric family is not contiguous: " + families);
         }
         if (samples.stream()
                         .map(sample -> sample.name() + sample.labels())
                         .distinct()
                         .count()
                 != samples.size()) {
-            throw new AssertionError("a series is there twice:\n" + page);
+            throw new AssertionError("duplicate series:\n" + page);
         }
         return new Exposition(types, helps, samples);
     }
@@ -65,18 +65,18 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
     private static Sample parseSample(String line) {
         Matcher matcher = SAMPLE.matcher(line);
         if (!matcher.matches()) {
-            throw new AssertionError("no sample: " + line);
+            throw new AssertionError("malformed sample: " + line);
         }
         Map<String, String> labels = new HashMap<>();
-        String list = Optional.ofNullable(matcher.group(2)).orElse("");
-        Matcher label = LABEL.matcher(list);
+        String labelText = Optional.ofNullable(matcher.group(2)).orElse("");
+        Matcher label = LABEL.matcher(labelText);
         int end = 0;
         while (label.find()) {
             labels.put(label.group(1), label.group(2).translateEscapes());
             end = label.end();
         }
-        if (end < list.length()) {
-            throw new AssertionError("no labels: " + line);
+        if (end < labelText.length()) {
+            throw new AssertionError("malformed labels: " + line);
         }
         String value = matcher.group(3);
         return new Sample(matcher.group(1), labels, Double.parseDouble(value.replace("Inf", "Infinity")));
@@ -86,7 +86,7 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
         return types.containsKey(sample) ? sample : sample.replaceFirst("_(bucket|sum|count)$", "");
     }
 
-    /** The names of all families that have samples. */
+    /** Returns the names of all metric families that have samples. */
     public TreeSet<String> families() {
         return samples.stream()
                 .map(sample -> family(sample.name(), types))
@@ -94,9 +94,9 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
     }
 
     /**
-     * The samples of that name with these labels; they may also have others.
+     * Returns the samples with the given name and at least the given labels.
      *
-     * @param labels names and values in turn
+     * @param labels alternating label names and values
      */
     public List<Sample> findAll(String name, String... labels) {
         return samples.stream()
@@ -113,16 +113,16 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
         return true;
     }
 
-    /** The value of the only sample of that name with these labels. */
+    /** Returns the value of the single sample that matches the name and labels. */
     public double value(String name, String... labels) {
         List<Sample> matches = findAll(name, labels);
         if (matches.size() != 1) {
-            throw new AssertionError(name + List.of(labels) + " is there " + matches.size() + " times: " + matches);
+            throw new AssertionError("expected one sample of " + name + List.of(labels) + ", but found " + matches);
         }
         return matches.get(0).value();
     }
 
-    /** All values of one label in the samples of that name. */
+    /** Returns the distinct values of a label across the samples of a metric. */
     public TreeSet<String> values(String name, String label) {
         return findAll(name).stream()
                 .map(sample -> sample.labels().getOrDefault(label, ""))

@@ -12,9 +12,9 @@ import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 
 /**
- * Holds an agent's operation at a chosen point until the test lets it continue. Test and agent are two processes, and
- * communicate through files in a directory. Only the operation is held. The agent's other threads continue, as they do
- * when a machine is slow at the worst moment. Meanwhile the test can do harm from outside.
+ * Blocks an agent's operation at a named point until the test releases it, so that the test can inject a fault at that
+ * exact moment. The agent's other threads keep running. The test and the agent are separate processes and communicate
+ * through files.
  */
 public final class FaultPoints {
 
@@ -25,7 +25,7 @@ public final class FaultPoints {
     private final Path reached;
     private final Path released;
 
-    /** A file with as many bytes as the agent's clock is seconds ahead. Its length is cheap to read again and again. */
+    /** The length of this file is the agent's clock offset in seconds, which is cheap to poll. */
     private final File clock;
 
     public FaultPoints(Path directory) {
@@ -35,36 +35,36 @@ public final class FaultPoints {
         this.clock = directory.resolve("clock").toFile();
     }
 
-    // ---- the test's side ----
+    // Called by the test.
 
-    /** The fault points of an agent that uses the default directory. */
+    /** Returns the fault points of an agent that uses the default directory. */
     public static FaultPoints of(TestAgent agent) {
         return new FaultPoints(agent.socket().resolveSibling("."));
     }
 
-    /** Holds the agent the next time that it reaches this point. */
+    /** Blocks the agent the next time it reaches the point. */
     public void arm(String point) {
         disarm();
         write(armed, point);
     }
 
-    /** Holds the agent at no point any more, and releases it if it is held. */
+    /** Clears the armed point and releases the agent if it is blocked. */
     public void disarm() {
         delete(armed);
         release();
     }
 
-    /** Waits until the agent is held at the armed point. */
+    /** Waits until the agent is blocked at the armed point. */
     public void awaitReached() {
-        Await.until("the agent comes to the fault point", TIMEOUT, () -> Files.exists(reached));
+        Await.until("the agent reaches the fault point", TIMEOUT, () -> Files.exists(reached));
     }
 
-    /** Whether an agent is held, or was when it died. */
+    /** Returns whether the agent is blocked, or was when it died. */
     public boolean isReached() {
         return Files.exists(reached);
     }
 
-    /** Lets the agent continue; has no effect if it is not held. */
+    /** Releases the agent. Does nothing if it is not blocked. */
     public void release() {
         if (Files.exists(reached)) {
             write(released, "");
@@ -72,14 +72,14 @@ public final class FaultPoints {
         }
     }
 
-    /** Lets the agent continue, and holds it again at another point. */
+    /** Releases the agent and arms another point. */
     public void releaseUntil(String nextPoint) {
         write(armed, nextPoint);
         delete(reached);
         write(released, "");
     }
 
-    /** Puts the agent's monotonic clock forward, as if the agent had been frozen or cut off for that time. */
+    /** Advances the agent's monotonic clock, as if the agent had been paused for that long. */
     public void advanceClock(Duration time) {
         try (FileOutputStream file = new FileOutputStream(clock, true)) {
             file.write(new byte[Math.toIntExact(time.toSeconds())]);
@@ -88,14 +88,14 @@ public final class FaultPoints {
         }
     }
 
-    // ---- the agent's side ----
+    // Called by the agent.
 
-    /** How far the test has put the clock forward in all. */
+    /** Returns the total time by which the test has advanced the clock. */
     public Duration clockOffset() {
         return Duration.ofSeconds(clock.length());
     }
 
-    /** Called by the agent at each point. Returns at once unless the point is armed. */
+    /** Blocks if the point is armed, until the test releases it. */
     public void reach(String point) {
         if (!read(armed).equals(point)) {
             return;
@@ -116,8 +116,8 @@ public final class FaultPoints {
     }
 
     /**
-     * Changes from armed to reached in a single step. So whenever the test disarms, it finds one of the two, and no
-     * agent is held forever.
+     * Switches from armed to reached atomically, so that {@link #disarm} always sees one of the two states and cannot
+     * leave the agent blocked.
      */
     private boolean claimArmedPoint() {
         try {
@@ -140,7 +140,7 @@ public final class FaultPoints {
         }
     }
 
-    /** Writes by renaming, so that no reader sees half of the text. */
+    /** Writes the file atomically. */
     private static void write(Path file, String text) {
         try {
             Path temporary = file.resolveSibling(file.getFileName() + ".new");

@@ -14,7 +14,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 
-/** The hashes of all files under a directory. */
+/** The SHA-256 hashes of all files under a directory, with related file system helpers. */
 public record FileTree(Map<String, String> hashes) {
 
     public static FileTree of(Path directory) {
@@ -56,7 +56,7 @@ public record FileTree(Map<String, String> hashes) {
         }
     }
 
-    /** Deletes a directory with everything in it. */
+    /** Deletes a directory recursively. */
     public static void delete(Path directory) {
         try {
             for (Path file :

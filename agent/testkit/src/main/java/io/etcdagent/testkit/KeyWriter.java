@@ -15,10 +15,10 @@ import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.util.concurrent.TimeUnit;
 
-/** Writes keys and values of any bytes, many in one transaction. */
+/** Writes binary keys and values in batched transactions. */
 public final class KeyWriter implements AutoCloseable {
 
-    /** The most operations that etcd accepts in one transaction ({@code --max-txn-ops}). */
+    /** etcd's default for {@code --max-txn-ops}. */
     private static final int MAX_BATCH_SIZE = 128;
 
     private final ManagedChannel channel;
@@ -38,7 +38,7 @@ public final class KeyWriter implements AutoCloseable {
         return put(key.getBytes(StandardCharsets.UTF_8), value.getBytes(StandardCharsets.UTF_8), 0);
     }
 
-    /** Adds a key to the next transaction, which is sent when it is full, or by {@link #flush}. */
+    /** Adds a put to the batch, which is sent when it is full or on {@link #flush}. */
     public KeyWriter put(byte[] key, byte[] value, long lease) {
         batch.addSuccess(RequestOp.newBuilder()
                 .setRequestPut(PutRequest.newBuilder()
@@ -51,7 +51,7 @@ public final class KeyWriter implements AutoCloseable {
         return this;
     }
 
-    /** Writes that many keys, {@code PREFIX000000} and so on, each with a value of that length. */
+    /** Writes {@code count} keys named {@code PREFIX000000}, {@code PREFIX000001} and so on. */
     public void fill(String prefix, int count, int valueBytes) {
         String value = "v".repeat(valueBytes);
         for (int i = 0; i < count; i++) {
@@ -60,7 +60,7 @@ public final class KeyWriter implements AutoCloseable {
         flush();
     }
 
-    /** Sends the next transaction, and returns its revision. */
+    /** Sends the batch and returns the resulting revision. */
     public long flush() {
         long revision = kvStub().txn(batch.build()).getHeader().getRevision();
         batch = TxnRequest.newBuilder();
@@ -79,7 +79,7 @@ public final class KeyWriter implements AutoCloseable {
         kvStub().compact(CompactionRequest.newBuilder().setRevision(revision).build());
     }
 
-    /** Grants a lease of that many seconds, and returns its id. */
+    /** Grants a lease and returns its ID. */
     public long grantLease(long seconds) {
         return LeaseGrpc.newBlockingStub(channel)
                 .withDeadlineAfter(30, TimeUnit.SECONDS)

@@ -11,12 +11,11 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.StampedLock;
 
 /**
- * A proxy through which one agent reaches one member. It forwards every connection, and can be silenced. Not
- * thread-safe.
+ * A TCP proxy from one agent to one member that can simulate a network partition. Not thread-safe.
  *
- * <p>Two things differ from a real network. If the member does not listen, a connection is not refused, but accepted
- * and then reset. And while the link is silent, the kernel still acknowledges what the agent sends, until its buffers
- * are full. So there is never a TCP time-out: the agent only notices that no answer comes.
+ * <p>It differs from a real network in two ways. If the member is down, connections are accepted and then reset instead
+ * of refused. During a partition, the kernel still acknowledges data until its buffers fill up, so the agent sees
+ * missing responses but never a TCP timeout.
  */
 public final class Link implements AutoCloseable {
 
@@ -29,11 +28,11 @@ public final class Link implements AutoCloseable {
     private final Thread acceptor;
     private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
 
-    /** Held for reading while something is forwarded. */
+    /** Forwarding holds the read lock; a partition holds the write lock. */
     private final StampedLock lock = new StampedLock();
 
-    /** The stamp of the lock that is held for writing; 0 while the link is open. */
-    private long silence;
+    /** The stamp of the write lock during a partition, otherwise 0. */
+    private long writeStamp;
 
     Link(InetSocketAddress listenAddress, InetSocketAddress member) {
         this.member = member;
@@ -41,26 +40,26 @@ public final class Link implements AutoCloseable {
             listener = new ServerSocket();
             listener.bind(listenAddress);
         } catch (IOException e) {
-            throw new UncheckedIOException(listenAddress + " cannot be listened on", e);
+            throw new UncheckedIOException("cannot listen on " + listenAddress, e);
         }
         acceptor = startThread(this::accept);
     }
 
     /**
-     * Forwards again. What either side sent during the silence arrives late, as it does when a real network has healed.
-     * So a very old request may still be carried out.
+     * Ends the partition. As on a real network, data sent in the meantime is delivered late, so old requests may still
+     * be applied.
      */
     public void restore() {
-        if (silence != 0) {
-            lock.unlockWrite(silence);
-            silence = 0;
+        if (writeStamp != 0) {
+            lock.unlockWrite(writeStamp);
+            writeStamp = 0;
         }
     }
 
-    /** Keeps all connections and accepts new ones, but forwards nothing any more once this has returned. */
+    /** Starts a partition: connections stay open and new ones are accepted, but nothing is forwarded. */
     public void blackhole() {
-        if (silence == 0) {
-            silence = lock.writeLock();
+        if (writeStamp == 0) {
+            writeStamp = lock.writeLock();
         }
     }
 
@@ -101,7 +100,7 @@ public final class Link implements AutoCloseable {
         sockets.remove(upstream);
     }
 
-    /** Forwards what one side sends, and finally its end of stream. */
+    /** Forwards one direction of a connection, including the end of stream. */
     private void forward(Socket from, Socket to) {
         byte[] bytes = new byte[64 * 1024];
         try {
@@ -139,8 +138,8 @@ public final class Link implements AutoCloseable {
     private static void closeQuietly(IoAction action) {
         try {
             action.run();
-        } catch (IOException e) {
-            // It is closed, as it should be.
+        } catch (IOException ignored) {
+            // Already closed.
         }
     }
 
@@ -148,10 +147,10 @@ public final class Link implements AutoCloseable {
     @Override
     public void close() {
         closeQuietly(listener::close);
-        // The kernel accepts connections as long as a thread waits for one.
+        // The socket keeps accepting connections while a thread is blocked in accept().
         Uninterruptibles.joinUninterruptibly(acceptor);
         sockets.forEach(Link::reset);
-        // Threads that were held by the silence continue, and find their connections closed.
+        // Unblock the forwarding threads, which then find their sockets closed.
         restore();
     }
 }

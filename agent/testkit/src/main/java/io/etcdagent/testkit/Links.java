@@ -7,10 +7,9 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * Links from every agent to every member, its own included. The members advertise names. Each agent's JVM resolves
- * these with a hosts file of its own ({@code jdk.net.hosts.file}) to the addresses of its links. Connections between
- * members do not use the links, and neither do tests that use a member's own address. Agents and members are counted
- * from 1.
+ * A {@link Link} from every agent to every member, including its own. Members advertise host names, which each agent
+ * JVM resolves to its own links through {@code jdk.net.hosts.file}. Peer traffic and direct connections from tests
+ * bypass the links. Agents and members are numbered from 1.
  */
 final class Links implements AutoCloseable {
 
@@ -30,24 +29,24 @@ final class Links implements AutoCloseable {
         }
     }
 
-    /** Members are hosts 1 to 9 of the range, and links are hosts 11 to 99. So there can be nine members at most. */
+    /** Members use hosts 1 to 9 of the range and links use 11 to 99, which limits a cluster to nine members. */
     private String address(int agent, int member) {
         return range.address(10 * agent + member);
     }
 
-    /** The name that a member advertises. It has an underscore, as names in Compose files have. */
+    /** Returns the host name that a member advertises. It contains an underscore, as is common in Compose files. */
     static String hostName(int member) {
         return "node_" + member + ".test";
     }
 
-    /** The hosts file of one agent. A JVM with such a file resolves no other names. */
+    /** Returns the contents of an agent's hosts file. A JVM that uses it cannot resolve any other names. */
     String hostsFile(int agent) {
         return IntStream.rangeClosed(1, size)
                 .mapToObj(member -> address(agent, member) + " " + hostName(member))
                 .collect(Collectors.joining("\n", "127.0.0.1 localhost\n", "\n"));
     }
 
-    /** All links of one agent, in the order of the members. */
+    /** Returns the links of an agent in member order. */
     List<Link> forAgent(int agent) {
         return links.subList((agent - 1) * size, agent * size);
     }

@@ -15,8 +15,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A cluster of real etcd members ({@link EtcdBinaries}) on loopback addresses of its own. {@link #close} kills the
- * members and deletes their data.
+ * A cluster of etcd processes on a private range of loopback addresses. {@link #close} kills the members and deletes
+ * their data.
  */
 public final class LocalCluster implements AutoCloseable {
 
@@ -44,21 +44,20 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     /**
-     * Starts members with additional flags of etcd.
+     * Like {@link #plain(int)}, with additional etcd flags.
      *
-     * @param flags for every member, {@code --name=value}
+     * @param flags the flags for every member, as {@code --name=value}
      */
     public static LocalCluster plain(int size, List<String> flags) {
         return new LocalCluster(false, flags).startAll(size);
     }
 
     /**
-     * Like {@link #plain(int)}, but the other members wait for two seconds before they replace a silent leader. This is
-     * for tests of calls that etcd abandons during an election: on a busy disk, a leader is silent for longer than the
-     * usual half a second.
+     * Like {@link #plain(int)}, but with an election timeout of 2 s instead of 500 ms. For tests of calls that an
+     * election would abort, since a busy disk can stall the leader for longer than 500 ms.
      */
     public static LocalCluster withLongElectionTimeout(int size) {
-        // If a flag is given twice, etcd uses the last one.
+        // The last occurrence of a flag wins.
         return plain(size, List.of("--heartbeat-interval=200", "--election-timeout=2000"));
     }
 
@@ -81,12 +80,12 @@ public final class LocalCluster implements AutoCloseable {
         }
     }
 
-    /** The members in the order of their names: etcd1, etcd2 … */
+    /** Returns the members in name order: etcd1, etcd2 and so on. */
     public List<EtcdProcess> members() {
         return List.copyOf(members);
     }
 
-    /** One member, counted from 0. */
+    /** Returns a member by zero-based index. */
     public EtcdProcess member(int index) {
         return members.get(index);
     }
@@ -95,10 +94,10 @@ public final class LocalCluster implements AutoCloseable {
         return members.stream().map(EtcdProcess::clientUrl).toList();
     }
 
-    /** The present leader. Waits until there is one. */
+    /** Returns the current leader, waiting for one if necessary. */
     public EtcdProcess leader() {
         return Await.until(
-                        "a member leads",
+                        "a leader is elected",
                         START_TIMEOUT,
                         () -> members.stream().filter(EtcdProcess::isLeader).findFirst(),
                         Optional::isPresent)
@@ -110,7 +109,7 @@ public final class LocalCluster implements AutoCloseable {
         return members.stream().filter(member -> member != leader).toList();
     }
 
-    /** Waits until every running member reads through a quorum. */
+    /** Waits until every running member is healthy. */
     public void awaitHealthy(Duration timeout) {
         Await.until(
                 "all running members are healthy",
@@ -124,8 +123,8 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     /**
-     * Prepares a member that joins the running cluster. Add its peer URL to the cluster before you start it. From now
-     * on it is one of the {@link #members}.
+     * Adds an unstarted member to {@link #members}. The caller must add its peer URL to the etcd cluster before
+     * starting it.
      */
     public EtcdProcess addMember() {
         int number = members.size() + 1;
@@ -134,10 +133,10 @@ public final class LocalCluster implements AutoCloseable {
         return member;
     }
 
-    /** The certificate authority of a cluster with TLS. */
+    /** Returns the CA of a TLS cluster. */
     public TestCertificates certificates() {
         if (certificates == null) {
-            throw new IllegalStateException("this cluster has no TLS");
+            throw new IllegalStateException("this cluster does not use TLS");
         }
         return certificates;
     }
@@ -169,12 +168,12 @@ public final class LocalCluster implements AutoCloseable {
                 launcher);
     }
 
-    private static List<String> tlsFlags(TestCertificates ca, String name, String address) {
-        // Peers verify the address from which a connection comes. On loopback it is either of these.
-        IssuedCertificate issued = ca.issue(name, List.of("IP:" + address, "IP:127.0.0.1", "DNS:localhost"));
+    private static List<String> tlsFlags(TestCertificates certificates, String name, String address) {
+        // Peers verify the source address of a connection, which on loopback can be either of these.
+        IssuedCertificate issued = certificates.issue(name, List.of("IP:" + address, "IP:127.0.0.1", "DNS:localhost"));
         return Stream.of("", "peer-")
                 .flatMap(prefix -> Stream.of(
-                        "--" + prefix + "trusted-ca-file=" + ca.ca(),
+                        "--" + prefix + "trusted-ca-file=" + certificates.ca(),
                         "--" + prefix + "cert-file=" + issued.certificate(),
                         "--" + prefix + "key-file=" + issued.key(),
                         "--" + prefix + "client-cert-auth"))

@@ -7,7 +7,7 @@ import java.util.logging.LogRecord;
 import java.util.logging.Logger;
 import java.util.logging.SimpleFormatter;
 
-/** Collects what one logger writes, as the logging back end that we ship receives it. */
+/** Captures the messages of one logger from java.util.logging, the production logging backend. */
 public final class LogCapture extends Handler implements AutoCloseable {
 
     private final List<String> lines = new CopyOnWriteArrayList<>();
@@ -28,8 +28,8 @@ public final class LogCapture extends Handler implements AutoCloseable {
     }
 
     @Override
-    public void publish(LogRecord line) {
-        lines.add(new SimpleFormatter().formatMessage(line));
+    public void publish(LogRecord record) {
+        lines.add(new SimpleFormatter().formatMessage(record));
     }
 
     @Override

@@ -13,8 +13,8 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * Reserves a range 127.x.y.0/24 of the loopback network until it is closed. The reservation is a bound socket, the
- * marker, so the kernel removes it if its owner dies.
+ * A reserved 127.x.y.0/24 range of loopback addresses. The reservation is a bound marker socket, so the kernel releases
+ * it if the owner dies.
  */
 public final class LoopbackAddresses implements AutoCloseable {
 
@@ -33,27 +33,27 @@ public final class LoopbackAddresses implements AutoCloseable {
         this.marker = marker;
     }
 
-    /** Reserves a range in which nobody else runs members. */
+    /** Reserves an unused range. */
     public static LoopbackAddresses reserve() {
         ThreadLocalRandom random = ThreadLocalRandom.current();
         for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
             String range = "127." + random.nextInt(16, 255) + "." + random.nextInt(256) + ".";
             try {
-                // Bind the marker first. If another test has it, that test may be about to start a member at the
-                // address that is tried next.
+                // Bind the marker first: a test that holds it may be about to start a member on the address probed
+                // next.
                 ServerSocket marker = listen(range + MARKER_HOST);
                 try {
-                    // A member can survive the test run that started it and held the marker.
+                    // An orphaned member may have outlived the test run that held the marker.
                     listen(range + 1).close();
                     return new LoopbackAddresses(range, marker);
                 } catch (IOException e) {
                     marker.close();
                 }
-            } catch (IOException e) {
-                // Another range may be free.
+            } catch (IOException ignored) {
+                // Try another range.
             }
         }
-        throw new IllegalStateException("no free range in " + MAX_ATTEMPTS + " attempts");
+        throw new IllegalStateException("no free address range after " + MAX_ATTEMPTS + " attempts");
     }
 
     private static ServerSocket listen(String address) throws IOException {
@@ -69,9 +69,9 @@ public final class LoopbackAddresses implements AutoCloseable {
     }
 
     /**
-     * The environment of one etcd in a cluster of that size, whose members are the hosts 1, 2 and so on.
+     * Returns the environment of one member, in a cluster whose members are hosts 1 to {@code size}.
      *
-     * @param directory the member's own directory; its name is the member's name, and ends with the member's number
+     * @param directory the member's directory, which is named after the member and ends with its number
      */
     Map<String, String> memberSettings(String scheme, Path directory, int number, int size) {
         String name = directory.getFileName().toString();
@@ -92,10 +92,9 @@ public final class LoopbackAddresses implements AutoCloseable {
                         .mapToObj(host -> namePrefix + host + "=" + url(scheme, host, PEER_PORT))
                         .collect(Collectors.joining(",")));
         if (EtcdBinaries.minorVersion() > 3) {
-            // This is the default since 3.5. etcd 3.3 does not have it.
+            // The default since 3.5; unsupported in 3.3.
             settings.put("ETCD_LOGGER", "zap");
-            // Without fsync, a killed etcd still loses nothing that it has written. Only a power failure would cause a
-            // loss.
+            // Safe for tests: without fsync, only a power failure loses writes, not a killed process.
             settings.put("ETCD_UNSAFE_NO_FSYNC", "true");
         }
         return settings;

@@ -9,7 +9,7 @@ import java.util.OptionalLong;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Reads the health and metrics of a member over plain HTTP, without any of the tested code. */
+/** Reads a member's /health and /metrics over plain HTTP, independently of the code under test. */
 final class MetricsClient {
 
     private static final int TIMEOUT_MILLIS = 2_000;
@@ -21,7 +21,7 @@ final class MetricsClient {
         this.baseUrl = baseUrl;
     }
 
-    /** Whether the member reads through a quorum and sees no alarm; also false if it does not answer. */
+    /** Returns whether /health reports a quorum and no alarms. False if the member is unreachable. */
     boolean isHealthy() {
         try {
             return get("/health").contains("\"health\":\"true\"");
@@ -30,13 +30,13 @@ final class MetricsClient {
         }
     }
 
-    /** The member's id; empty until it has one. */
+    /** Returns the member ID, or empty if it has not been assigned yet. */
     OptionalLong id() throws IOException {
         Matcher matcher = ID_PATTERN.matcher(get("/metrics"));
         return matcher.find() ? OptionalLong.of(Long.parseUnsignedLong(matcher.group(1), 16)) : OptionalLong.empty();
     }
 
-    /** Whether the member is the leader; also false if it does not answer. */
+    /** Returns whether the member is the leader. False if it is unreachable. */
     boolean isLeader() {
         try {
             return get("/metrics").lines().anyMatch("etcd_server_is_leader 1"::equals);
@@ -45,7 +45,7 @@ final class MetricsClient {
         }
     }
 
-    /** The sum of a metric's samples that have this label; of all samples if the label is empty. */
+    /** Returns the sum of the samples that have the label, or of all samples if the label is empty. */
     double sum(String name, String label) throws IOException {
         return get("/metrics")
                 .lines()

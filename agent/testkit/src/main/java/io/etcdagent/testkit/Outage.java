@@ -4,32 +4,30 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * A time during which a member did not serve clients. It begins when the member's etcd receives a signal, or when it
- * ends without one. It lasts until an etcd of this member serves clients again. Times are relative to the beginning of
- * the observation.
+ * A period in which a member did not serve clients. It starts when etcd receives a signal or exits without one, and
+ * ends when the member serves clients again. Times are relative to the start of the observer.
  *
- * @param end empty while the outage lasts
+ * @param end empty while the outage is ongoing
  */
 public record Outage(String member, Cause cause, Duration start, Optional<Duration> end) {
 
-    /** Who ended etcd, according to its log and to what the test announced. */
+    /** What stopped etcd, according to its log and the kills that the test declared. */
     public enum Cause {
-        /** Its log shows a SIGTERM, which the test never sends. */
+        /** etcd logged a SIGTERM, which tests never send. */
         AGENT,
-        /** The test announced that it would kill it. */
+        /** The test declared that it would kill etcd. */
         TEST,
-        /** It ended by itself, or by a SIGKILL that nobody announced. */
+        /** etcd exited on its own or from an undeclared SIGKILL. */
         UNEXPLAINED
     }
 
-    /** Whether an agent caused it. An outage that nothing explains counts as caused by an agent. */
+    /** Returns whether the outage is attributed to an agent. Unexplained outages conservatively count as planned. */
     public boolean isPlanned() {
         return cause != Cause.TEST;
     }
 
     /**
-     * Whether this outage began while another member was down. A member that returns at the same moment is not down any
-     * more.
+     * Returns whether this outage started during another member's outage, excluding the instant at which that ended.
      */
     public boolean startedDuring(Outage other) {
         return !member.equals(other.member)

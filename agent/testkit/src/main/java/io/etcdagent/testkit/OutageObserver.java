@@ -15,10 +15,10 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Observes when the etcd of each member ended, and who ended it. It trusts no agent. It watches the processes and reads
- * etcd's own logs, and the test announces what it does itself ({@link TestAgent#killEtcd}).
+ * Records when each member was down and why, without relying on the agents. It monitors the processes and etcd's logs;
+ * tests declare their own kills through {@link TestAgent#killEtcd}.
  *
- * <p>A member that is frozen or cut off, but still running, does not count as down.
+ * <p>A frozen or partitioned member does not count as down.
  */
 public final class OutageObserver implements AutoCloseable {
 
@@ -26,11 +26,10 @@ public final class OutageObserver implements AutoCloseable {
     private static final long POLL_INTERVAL_MILLIS = 20;
 
     /**
-     * A machine with a member whose log cannot be read. The member is up again when it reports that it is healthy.
+     * A container host whose etcd log is not accessible. Its outages end when /health succeeds.
      *
-     * @param initPidFile a file with the pid of the machine's first process, as seen from here; missing while the machine is
-     *     off
-     * @param metrics where the member reports its health over plain HTTP
+     * @param initPidFile contains the PID of the container's init process in this namespace; absent while it is stopped
+     * @param metrics the base URL of the member's plain HTTP health endpoint
      */
     public record Host(String name, Path initPidFile, URI metrics) {}
 
@@ -49,14 +48,14 @@ public final class OutageObserver implements AutoCloseable {
         thread.start();
     }
 
-    /** Begins to watch the members of agents. All must be serving clients. */
+    /** Starts observing the members of agents, which must all be serving clients. */
     public static OutageObserver ofAgents(List<TestAgent> agents) {
         return new OutageObserver(agents.stream()
                 .map(agent -> MemberTracker.withLog(agent.name(), agent.etcdLog(), agent::etcdProcess))
                 .toList());
     }
 
-    /** Begins to watch members without agents. All must be serving clients. */
+    /** Starts observing standalone members, which must all be serving clients. */
     static OutageObserver ofMembers(List<EtcdProcess> members) {
         return new OutageObserver(members.stream()
                 .map(member -> MemberTracker.withLog(
@@ -66,7 +65,7 @@ public final class OutageObserver implements AutoCloseable {
                 .toList());
     }
 
-    /** Begins to watch the members of other machines, which are containers on this one. All must be serving clients. */
+    /** Starts observing members in containers, which must all be serving clients. */
     public static OutageObserver ofHosts(List<Host> hosts) {
         return new OutageObserver(hosts.stream()
                 .map(host -> new MemberTracker(
@@ -77,7 +76,7 @@ public final class OutageObserver implements AutoCloseable {
                 .toList());
     }
 
-    /** All outages until now, in the order in which they began. */
+    /** Returns all outages so far, sorted by start time. */
     public synchronized List<Outage> outages() {
         poll();
         return members.stream()
@@ -86,22 +85,22 @@ public final class OutageObserver implements AutoCloseable {
                 .toList();
     }
 
-    /** The outages that an agent caused, or that nothing explains. */
+    /** Returns the outages that are {@linkplain Outage#isPlanned attributed to an agent}. */
     public List<Outage> plannedOutages() {
         return outages().stream().filter(Outage::isPlanned).toList();
     }
 
-    /** The members of those outages, in order. One that was stopped twice is listed twice. */
+    /** Returns the member of each planned outage, in order and with duplicates. */
     public List<String> stoppedMembers() {
         return plannedOutages().stream().map(Outage::member).toList();
     }
 
-    /** Describes each case of two members that were down on purpose at the same time. */
+    /** Describes each overlap between two planned outages. */
     public List<String> overlappingPlannedOutages() {
         return findOverlaps(Outage::isPlanned);
     }
 
-    /** Describes each outage that began on purpose while another member was down for any reason. */
+    /** Describes each planned outage that started while another member was down for any reason. */
     public List<String> stopsDuringOtherOutages() {
         return findOverlaps(outage -> true);
     }
@@ -112,14 +111,14 @@ public final class OutageObserver implements AutoCloseable {
         for (Outage later : allOutages) {
             for (Outage earlier : allOutages) {
                 if (later.isPlanned() && filter.test(earlier) && later.startedDuring(earlier)) {
-                    overlaps.add(later + " began during " + earlier);
+                    overlaps.add(later + " started during " + earlier);
                 }
             }
         }
         return overlaps;
     }
 
-    /** The test calls this before it kills the etcd of a member. */
+    /** Declares that the test is about to kill a member. */
     synchronized void expectKill(String name) {
         poll();
         members.stream()
@@ -143,8 +142,8 @@ public final class OutageObserver implements AutoCloseable {
         }
     }
 
-    private synchronized void recordFailure(RuntimeException broken) {
-        failure = broken;
+    private synchronized void recordFailure(RuntimeException cause) {
+        failure = cause;
     }
 
     private synchronized void poll() {
@@ -168,9 +167,9 @@ public final class OutageObserver implements AutoCloseable {
     }
 
     /**
-     * A moment on both clocks, to convert the wall-clock times in logs.
+     * A reading of both clocks, used to convert log timestamps.
      *
-     * @param elapsed since the beginning of the observation, monotonic
+     * @param elapsed the monotonic time since the observer started
      */
     record Tick(Duration elapsed, Instant wallTime) {
 
@@ -179,12 +178,12 @@ public final class OutageObserver implements AutoCloseable {
         }
     }
 
-    /** The state of one member; guarded by the observer. */
+    /** The state of one member. Guarded by the observer's lock. */
     static final class MemberTracker {
 
         private static final Duration SEARCH_INTERVAL = Duration.ofMillis(100);
 
-        /** etcd 3.4 writes whole milliseconds, rounded down. */
+        /** etcd 3.4 truncates timestamps to milliseconds. */
         private static final Duration LOG_RESOLUTION = Duration.ofMillis(1);
 
         private final String name;
@@ -192,15 +191,17 @@ public final class OutageObserver implements AutoCloseable {
         private final Supplier<Optional<RunningProcess>> processFinder;
         private final Supplier<Boolean> healthCheck;
         private final List<Outage> finishedOutages = new ArrayList<>();
-        private Optional<Outage> currentOutage = Optional.empty();
-        private Optional<RunningProcess> process;
-        private Optional<Duration> expectedKillTime = Optional.empty();
-        private Optional<Duration> lastSearchTime = Optional.empty();
+        private @Nullable Outage currentOutage;
+        private @Nullable RunningProcess process;
+        private @Nullable Duration expectedKillTime;
+        private @Nullable Duration lastSearchTime;
         private boolean started;
 
         /**
-         * @param processFinder finds the process of its etcd
-         * @param healthCheck whether it serves clients; used only if there is no log
+         * Creates a tracker for a running member.
+         *
+         * @param processFinder finds the member's current etcd process
+         * @param healthCheck returns whether the member serves clients; used only if there is no log
          */
         MemberTracker(
                 String name,
@@ -211,43 +212,44 @@ public final class OutageObserver implements AutoCloseable {
             this.log = log;
             this.processFinder = processFinder;
             this.healthCheck = healthCheck;
-            process = processFinder.get();
-            if (process.isEmpty()) {
-                throw new IllegalStateException("the etcd of " + name + " does not run");
-            }
+            process =
+                    processFinder.get().orElseThrow(() -> new IllegalStateException("etcd is not running on " + name));
         }
 
-        /** @param log the output of its etcd, from all its starts */
+        /** Creates a tracker that tails the log file shared by all invocations of the member. */
         static MemberTracker withLog(String name, Path log, Supplier<Optional<RunningProcess>> processFinder) {
             return new MemberTracker(name, Optional.of(new EtcdLogFollower(log)), processFinder, () -> false);
         }
 
         List<Outage> outages() {
             List<Outage> allOutages = new ArrayList<>(finishedOutages);
-            currentOutage.ifPresent(allOutages::add);
+            if (currentOutage != null) {
+                allOutages.add(currentOutage);
+            }
             return allOutages;
         }
 
         void expectKill(Duration time) {
-            expectedKillTime = Optional.of(time);
+            expectedKillTime = time;
         }
 
-        /** Updates the state with what happened since the last look. */
+        /** Processes the events since the previous poll. */
         void poll(Tick lastTick, Tick now) {
-            // Checked before the log is read, so that the log has every line of a process that has ended.
+            // Check before reading the log, so that the log of an exited process is complete.
             boolean processExited = hasProcessExited();
-            for (EtcdLogFollower.LogEvent line :
+            for (EtcdLogFollower.LogEvent event :
                     log.map(EtcdLogFollower::readNewEvents).orElse(List.of())) {
-                Optional<Duration> eventTime = line.timestamp().flatMap(wallTime -> toElapsed(wallTime, lastTick, now));
-                switch (line.type()) {
+                Optional<Duration> eventTime =
+                        event.timestamp().flatMap(wallTime -> toElapsed(wallTime, lastTick, now));
+                switch (event.type()) {
                     case SIGNALED -> startOutage(Cause.AGENT, eventTime.orElse(now.elapsed()));
                     case STARTED -> {
                         if (hasProcessExited()) {
                             onProcessExit(now);
                         }
                         started = true;
-                        // Search at once: this etcd may serve and end again before the next search is due.
-                        lastSearchTime = Optional.empty();
+                        // Search immediately: this process may exit again before the next scheduled search.
+                        lastSearchTime = null;
                     }
                     case SERVING -> endOutage(eventTime.orElse(lastTick.elapsed()));
                 }
@@ -255,66 +257,65 @@ public final class OutageObserver implements AutoCloseable {
             if (processExited) {
                 onProcessExit(now);
             }
-            if (process.isEmpty() && (started || log.isEmpty()) && isSearchDue(now)) {
-                lastSearchTime = Optional.of(now.elapsed());
-                process = processFinder.get();
+            if (process == null && (started || log.isEmpty()) && isSearchDue(now)) {
+                lastSearchTime = now.elapsed();
+                process = processFinder.get().orElse(null);
             }
-            if (log.isEmpty() && currentOutage.isPresent() && process.isPresent() && healthCheck.get()) {
+            if (log.isEmpty() && currentOutage != null && process != null && healthCheck.get()) {
                 endOutage(now.elapsed());
             }
         }
 
         private boolean isSearchDue(Tick now) {
-            return lastSearchTime
-                    .filter(before -> now.elapsed().minus(before).compareTo(SEARCH_INTERVAL) < 0)
-                    .isEmpty();
+            return lastSearchTime == null || now.elapsed().minus(lastSearchTime).compareTo(SEARCH_INTERVAL) >= 0;
         }
 
         private boolean hasProcessExited() {
-            return process.isPresent() && !process.get().isAlive();
+            return process != null && !process.isAlive();
         }
 
         /**
-         * Converts the time of a log line. It must be between the two looks, or a little later, because lines may be
-         * written after the look has begun. Otherwise the clock was changed, and the time is useless.
+         * Converts a log timestamp to elapsed time. It must fall between the two ticks, or slightly later for lines
+         * written during the poll. Otherwise the wall clock has jumped, and the result is empty.
          */
         private static Optional<Duration> toElapsed(Instant eventTime, Tick lastTick, Tick now) {
             Duration elapsed = now.elapsed().minus(Duration.between(eventTime, now.wallTime()));
             boolean plausible = elapsed.compareTo(lastTick.elapsed().minus(LOG_RESOLUTION)) >= 0
                     && elapsed.compareTo(now.elapsed().plus(SEARCH_INTERVAL)) <= 0;
-            return Optional.of(elapsed).filter(outage -> plausible);
+            return plausible ? Optional.of(elapsed) : Optional.empty();
         }
 
         private void onProcessExit(Tick now) {
-            if (process.isEmpty()) {
+            if (process == null) {
                 return;
             }
-            startOutage(
-                    expectedKillTime.isPresent() ? Cause.TEST : Cause.UNEXPLAINED,
-                    expectedKillTime.orElse(now.elapsed()));
-            process = Optional.empty();
-            expectedKillTime = Optional.empty();
+            if (expectedKillTime != null) {
+                startOutage(Cause.TEST, expectedKillTime);
+            } else {
+                startOutage(Cause.UNEXPLAINED, now.elapsed());
+            }
+            process = null;
+            expectedKillTime = null;
             started = false;
         }
 
         /**
-         * Begins an outage. If the member is down already, nothing changes, with one exception: when an agent stops a
-         * member after the test has killed it, an outage by the agent begins, because the agent may not have known that
-         * the member was down.
+         * Starts an outage unless the member is already down. As an exception, an agent's stop supersedes an outage
+         * with another cause, because the agent may not have known that the member was down.
          */
         private void startOutage(Cause cause, Duration time) {
-            if (currentOutage.isPresent()
-                    && (cause != Cause.AGENT || currentOutage.get().cause() == Cause.AGENT)) {
+            if (currentOutage != null && (cause != Cause.AGENT || currentOutage.cause() == Cause.AGENT)) {
                 return;
             }
             endOutage(time);
-            currentOutage = Optional.of(new Outage(name, cause, time, Optional.empty()));
+            currentOutage = new Outage(name, cause, time, Optional.empty());
         }
 
         private void endOutage(Duration time) {
-            currentOutage.ifPresent(
-                    outage -> finishedOutages.add(new Outage(name, outage.cause(), outage.start(), Optional.of(time))));
-            currentOutage = Optional.empty();
+            if (currentOutage != null) {
+                finishedOutages.add(new Outage(name, currentOutage.cause(), currentOutage.start(), Optional.of(time)));
+                currentOutage = null;
+            }
         }
     }
 }

@@ -10,7 +10,7 @@ import java.util.List;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
-/** Follows one rollout through any agent that answers. */
+/** Tracks a rollout through any reachable agent. */
 public final class RolloutTracker {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
@@ -28,7 +28,7 @@ public final class RolloutTracker {
         return new RolloutTracker(agents, initiator.startRollout(request).id());
     }
 
-    /** Starts a rollout that restarts these members, with a short settle time. */
+    /** Starts a rolling restart of the given members, with a short settle time. */
     public static RolloutTracker restart(TestAgents agents, TestAgent initiator, TestAgent... members)
             throws AgentException {
         List<String> names = Stream.of(members).map(TestAgent::name).toList();
@@ -41,7 +41,7 @@ public final class RolloutTracker {
                         .withMembers(names));
     }
 
-    /** The agents in the order in which a rollout would restart their members now. */
+    /** Returns the agents in the order in which a rollout would currently restart them. */
     public static List<TestAgent> plannedOrder(TestAgents agents) throws AgentException {
         RolloutRequest dryRun = RolloutRequest.defaults().withDryRun(true);
         return agents.get(0).startRollout(dryRun).members().stream()
@@ -60,13 +60,13 @@ public final class RolloutTracker {
         return id;
     }
 
-    /** The present state of the rollout, from the first agent that answers. */
+    /** Returns the current state of the rollout from the first agent that responds. */
     public RolloutView fetch() throws AgentException {
         for (TestAgent agent : agents.all()) {
             try {
                 return requireSameId(agent.client().rollout());
-            } catch (AgentException e) {
-                // Another one may answer. If none does, the first is asked once more, so that its exception is thrown.
+            } catch (AgentException ignored) {
+                // Try the next agent. If all fail, the final call below throws the first agent's error.
             }
         }
         return requireSameId(agents.get(0).client().rollout());
@@ -79,10 +79,7 @@ public final class RolloutTracker {
         return view;
     }
 
-    /**
-     * Waits until the rollout is in this state. Fails at once if the rollout is paused or over, and so can no longer
-     * reach it.
-     */
+    /** Waits until the rollout reaches a state. Fails immediately if it is paused or finished in another state. */
     public RolloutView await(RolloutState state) {
         return await("rollout " + id + " is " + state.wireName(), view -> {
             boolean finished = view.endedAt() != null;
@@ -97,12 +94,12 @@ public final class RolloutTracker {
         return Await.until(description, TIMEOUT, this::fetch, condition);
     }
 
-    /** Waits until a member of the rollout fulfils a condition. */
+    /** Waits until the rollout's entry for an agent's member satisfies a condition. */
     public RolloutMemberView await(String description, TestAgent agent, Predicate<RolloutMemberView> condition) {
         return memberView(agent, await(description, view -> condition.test(memberView(agent, view))));
     }
 
-    /** The part of a rollout's state that is about an agent's member. */
+    /** Returns the rollout's entry for an agent's member. */
     public static RolloutMemberView memberView(TestAgent agent, RolloutView view) {
         return view.members().stream()
                 .filter(member -> member.name().equals(agent.name()))

@@ -13,31 +13,30 @@ import java.util.Optional;
 import java.util.function.Predicate;
 
 /**
- * A process of this machine, according to proc(5). One that has ended counts as gone, even if its parent has not waited
- * for it yet.
+ * A local process, inspected through proc(5). A zombie counts as exited.
  *
- * @param startTicks when it began; tells it apart from a later process with the same pid
+ * @param startTicks the start time, which guards against PID reuse
  */
 record RunningProcess(long pid, long startTicks) {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
-    /** State, number of threads and start time, which are the fields 3, 20 and 22 of /proc/PID/stat. */
+    /** Fields 3, 20 and 22 of /proc/PID/stat. */
     private record Stat(char state, long threads, long startTicks) {
 
-        static Stat parse(String readFile) {
-            // The name before may contain anything, even a parenthesis.
-            String[] fields = readFile.substring(readFile.lastIndexOf(')') + 2).split(" ", -1);
+        static Stat parse(String line) {
+            // The preceding comm field may contain any character, including a parenthesis.
+            String[] fields = line.substring(line.lastIndexOf(')') + 2).split(" ", -1);
             return new Stat(fields[0].charAt(0), Long.parseLong(fields[20 - 3]), Long.parseLong(fields[22 - 3]));
         }
 
-        /** Its first thread can be a zombie while others still run and keep its files open. */
+        /** The main thread can be a zombie while other threads still run and hold files open. */
         boolean hasExited() {
             return (state == 'Z' || state == 'X') && threads <= 1;
         }
     }
 
-    /** The process that has this pid now. */
+    /** Returns the live process with this PID, if any. */
     static Optional<RunningProcess> of(long pid) {
         return stat(Path.of("/proc", Long.toString(pid)))
                 .filter(stat -> !stat.hasExited())
@@ -45,7 +44,7 @@ record RunningProcess(long pid, long startTicks) {
     }
 
     /**
-     * The processes with this name whose environment has this entry.
+     * Finds the processes with a given name and environment entry.
      *
      * @param entry {@code NAME=VALUE}
      */
@@ -54,16 +53,17 @@ record RunningProcess(long pid, long startTicks) {
     }
 
     /**
-     * The process with this name that is in the same pid namespace as another one (pid_namespaces(7)).
+     * Finds a process by name in the PID namespace of another process (pid_namespaces(7)).
      *
-     * @param pidFile a file with the pid of the other one; missing while that is not running
+     * @param pidFile contains the PID of the other process; absent while it is not running
      */
     static Optional<RunningProcess> findInPidNamespace(Path pidFile, String name) {
         Optional<Path> namespace = readFile(pidFile).flatMap(pid -> pidNamespace(Path.of("/proc", pid.strip())));
-        return namespace.flatMap(ignored -> find(
-                        name, directory -> pidNamespace(directory).equals(namespace))
-                .stream()
-                .findFirst());
+        if (namespace.isEmpty()) {
+            return Optional.empty();
+        }
+        return find(name, directory -> pidNamespace(directory).equals(namespace)).stream()
+                .findFirst();
     }
 
     private static Optional<Path> pidNamespace(Path process) {
@@ -78,7 +78,7 @@ record RunningProcess(long pid, long startTicks) {
         List<RunningProcess> matches = new ArrayList<>();
         try (DirectoryStream<Path> pids = Files.newDirectoryStream(Path.of("/proc"), "[0-9]*")) {
             for (Path directory : pids) {
-                // The name comes first: reading it is cheap, and few processes match.
+                // Check the name first, because it is cheap and selective.
                 if (name.equals(readFile(directory.resolve("comm")).orElse("").strip()) && filter.test(directory)) {
                     of(Long.parseLong(directory.getFileName().toString())).ifPresent(matches::add);
                 }
@@ -86,21 +86,21 @@ record RunningProcess(long pid, long startTicks) {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        // A process may have ended and its successor may have started during the search, so that both were found.
+        // The scan may have seen both a process that has since exited and its successor.
         return matches.stream().filter(RunningProcess::isAlive).toList();
     }
 
     boolean isAlive() {
-        return of(pid).equals(Optional.of(this));
+        return equals(of(pid).orElse(null));
     }
 
-    /** Stops the process with SIGSTOP. When this returns, none of its threads is running. */
+    /** Sends SIGSTOP and waits until all threads are stopped. */
     void freeze() {
         signal("STOP");
         Await.until("every thread of process " + pid + " is stopped", TIMEOUT, this::isFrozen);
     }
 
-    /** Lets the process continue after {@link #freeze}. */
+    /** Resumes the process after {@link #freeze}. */
     void thaw() {
         signal("CONT");
     }
@@ -108,7 +108,8 @@ record RunningProcess(long pid, long startTicks) {
     private boolean isFrozen() throws IOException {
         try (DirectoryStream<Path> threads = Files.newDirectoryStream(Path.of("/proc", Long.toString(pid), "task"))) {
             for (Path thread : threads) {
-                if (stat(thread).filter(stat -> stat.state() != 'T').isPresent()) {
+                Optional<Stat> stat = stat(thread);
+                if (stat.isPresent() && stat.get().state() != 'T') {
                     return false;
                 }
             }
@@ -118,14 +119,14 @@ record RunningProcess(long pid, long startTicks) {
 
     private void signal(String signal) {
         if (!isAlive()) {
-            throw new IllegalStateException("process " + pid + " has ended");
+            throw new IllegalStateException("process " + pid + " has exited");
         }
         Commands.run(List.of("kill", "-" + signal, Long.toString(pid)));
     }
 
     private static List<String> environment(Path process) {
         return readFile(process.resolve("environ"))
-                .map(readFile -> List.of(readFile.split("\0", -1)))
+                .map(environ -> List.of(environ.split("\0", -1)))
                 .orElse(List.of());
     }
 

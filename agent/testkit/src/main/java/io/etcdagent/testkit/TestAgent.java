@@ -29,8 +29,8 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A real agent that runs a real etcd. The test finds this etcd by the data directory in its environment, and does not
- * rely on what the agent says about it.
+ * An agent under test, with its etcd. The etcd process is located by the data directory in its environment,
+ * independently of the agent.
  */
 public final class TestAgent {
 
@@ -67,7 +67,7 @@ public final class TestAgent {
         return name;
     }
 
-    /** The client URL of its member. Tests use it directly, without a link. */
+    /** Returns the member's direct client URL, which bypasses the links. */
     public URI endpoint() {
         return endpoint;
     }
@@ -84,7 +84,7 @@ public final class TestAgent {
         return directory.resolve("data");
     }
 
-    /** The directory with the steps that run between stop and start. A test that needs it creates it. */
+    /** Returns the hook directory. Tests that need it must create it. */
     public Path hookDirectory() {
         return directory.resolve("hooks.d");
     }
@@ -97,7 +97,7 @@ public final class TestAgent {
         return directory.resolve("etcd.log");
     }
 
-    /** From now on the agent starts another program instead of etcd. */
+    /** Makes the agent run another executable instead of etcd on future starts. */
     public void replaceEtcdBinary(Path executable) {
         try {
             Path link = directory.resolve("etcd.new");
@@ -113,7 +113,7 @@ public final class TestAgent {
         replaceEtcdBinary(EtcdBinaries.etcd());
     }
 
-    /** Kills its etcd, and lets every start fail until {@link #restoreEtcdBinary}. */
+    /** Kills etcd and makes every start fail until {@link #restoreEtcdBinary}. */
     public void breakEtcd() {
         replaceEtcdBinary(Path.of("/bin/false"));
         destroyEtcd();
@@ -127,12 +127,12 @@ public final class TestAgent {
         }
     }
 
-    /** Starts the agent as the setup says, and does not wait until it answers. */
+    /** Starts the agent without waiting for it to respond. */
     public void start() {
         start(Map.of());
     }
 
-    /** Starts the agent with additional settings, which apply only until it ends. */
+    /** Starts the agent with additional settings that apply to this start only. */
     public void start(Map<String, String> overrides) {
         if (embedded.isEmpty()) {
             start(new AgentProgram(program.mainClass(), merge(program.environment(), overrides), program.launcher()));
@@ -142,7 +142,7 @@ public final class TestAgent {
         try {
             embeddedAgent = embedded.get().start(merge(settings, overrides));
         } catch (Exception e) {
-            throw new IllegalStateException(name + " does not start", e);
+            throw new IllegalStateException(name + " failed to start", e);
         }
     }
 
@@ -152,7 +152,7 @@ public final class TestAgent {
         return merged;
     }
 
-    /** Starts another program as the agent, in a process of its own. The next start uses the usual program again. */
+    /** Starts the agent as a separate process, using another program for this start only. */
     public void start(AgentProgram customProgram) {
         ProcessBuilder builder = new ProcessBuilder(customProgram.command(jvmOptions));
         builder.environment().keySet().removeIf(variable -> variable.startsWith("ETCD"));
@@ -169,22 +169,22 @@ public final class TestAgent {
 
     public void awaitResponding() {
         Await.until(
-                name + " answers", TIMEOUT, () -> client().health().node().memberName(), member -> !member.isEmpty());
+                name + " responds", TIMEOUT, () -> client().health().node().memberName(), member -> !member.isEmpty());
     }
 
-    /** Waits until the agent has nothing left to finish, and so accepts operations. */
+    /** Waits until the agent has no pending work and accepts operations. */
     public void awaitReady() {
         Await.until(
-                name + " has nothing left to do",
+                name + " has no pending work",
                 READY_TIMEOUT,
                 () -> Optional.ofNullable(client().node().coordinationWarning()),
                 Optional::isEmpty);
     }
 
-    /** Waits until the agent says these words about what is left to do on its node. */
+    /** Waits until the agent's description of its pending work contains the given text. */
     public void awaitPendingWork(String expected) {
         Await.until(
-                name + " says: " + expected,
+                name + " reports: " + expected,
                 READY_TIMEOUT,
                 () -> String.valueOf(client().node().coordinationWarning()),
                 pendingWork -> pendingWork.contains(expected));
@@ -194,20 +194,20 @@ public final class TestAgent {
         return new AgentClient(new UnixSocketTransport(socket()), TIMEOUT);
     }
 
-    /** The sum of a metric of its member over all labels. The member must answer. */
+    /** Returns the sum of an etcd metric over all labels. */
     public double metric(String metric) throws IOException {
         return new MetricsClient(endpoint).sum(metric, "");
     }
 
-    /** The metrics that the agent serves on its socket. */
+    /** Returns the agent's own metrics. */
     public Exposition metrics() {
         return Exposition.parse(
                 Commands.run(List.of("curl", "-fsS", "--unix-socket", socket().toString(), "http://agent/metrics")));
     }
 
     /**
-     * Starts an operation with a short settle time, and does not wait for it. A cluster of one or two members may be
-     * down meanwhile.
+     * Starts an operation without waiting for it, with a short settle time and permission to take a one- or two-member
+     * cluster down.
      */
     public String submit(OperationKind kind) throws AgentException {
         return submit(OperationRequest.of(kind)
@@ -216,17 +216,17 @@ public final class TestAgent {
                 .withAllowOutage(true));
     }
 
-    /** Starts an operation and does not wait for it. Returns its id. */
+    /** Starts an operation without waiting for it, and returns its ID. */
     public String submit(OperationRequest request) throws AgentException {
         return client().startOperation(request, UUID.randomUUID().toString()).id();
     }
 
-    /** Starts a rollout, or only plans it. */
+    /** Starts a rollout or its dry run. */
     public RolloutView startRollout(RolloutRequest request) throws AgentException {
         return client().startRollout(request, UUID.randomUUID().toString());
     }
 
-    /** Waits for the end of an operation, and returns all its events. */
+    /** Waits for an operation to finish and returns all its events. */
     public List<OperationEvent> follow(String operation) throws AgentException {
         List<OperationEvent> events = new ArrayList<>();
         try (EventStream<OperationEvent> stream = client().followOperation(operation, TIMEOUT)) {
@@ -237,13 +237,13 @@ public final class TestAgent {
         return events;
     }
 
-    /** Waits for the end of an operation, and returns its result. */
+    /** Waits for an operation to finish and returns its final state. */
     public OperationView awaitResult(String operation) throws AgentException {
         List<OperationEvent> events = follow(operation);
         return events.get(events.size() - 1).operation();
     }
 
-    /** Carries out an operation like {@link #submit(OperationKind)}. It must succeed. */
+    /** Runs an operation like {@link #submit(OperationKind)} and asserts that it succeeds. */
     public OperationView runToSuccess(OperationKind kind) throws AgentException {
         OperationView result = awaitResult(submit(kind));
         if (result.state() != OperationState.SUCCEEDED) {
@@ -253,13 +253,13 @@ public final class TestAgent {
         return result;
     }
 
-    /** Kills the agent, without a chance to clean up; etcd keeps running. */
+    /** Kills the agent with SIGKILL. etcd keeps running. */
     public void kill() {
         requireProcess().destroyForcibly();
         awaitExit();
     }
 
-    /** Ends the agent in an orderly way; etcd keeps running. */
+    /** Stops the agent gracefully. etcd keeps running. */
     public void terminate() {
         if (embeddedAgent == null) {
             requireProcess().destroy();
@@ -269,23 +269,23 @@ public final class TestAgent {
         try {
             embeddedAgent.close();
         } catch (Exception e) {
-            throw new IllegalStateException(name + " does not end", e);
+            throw new IllegalStateException(name + " failed to stop", e);
         }
         embeddedAgent = null;
     }
 
-    /** Ends the agent in an orderly way, and starts it again as the setup says. Its etcd keeps running. */
+    /** Restarts the agent gracefully. etcd keeps running. */
     public void restart() {
         terminate();
         start();
     }
 
-    /** Freezes the agent: it keeps its connections and does nothing. Its etcd keeps running. */
+    /** Pauses the agent with SIGSTOP. Its connections stay open, and etcd keeps running. */
     public void freeze() {
         runningProcess().freeze();
     }
 
-    /** Lets the agent continue after {@link #freeze}. */
+    /** Resumes the agent after {@link #freeze}. */
     public void thaw() {
         runningProcess().thaw();
     }
@@ -296,26 +296,26 @@ public final class TestAgent {
 
     private RunningProcess runningProcess() {
         return RunningProcess.of(requireProcess().pid())
-                .orElseThrow(() -> new IllegalStateException(name + " has ended; it logged:\n" + log()));
+                .orElseThrow(() -> new IllegalStateException(name + " has exited. Log:\n" + log()));
     }
 
-    /** Whether its member is the leader, as the member itself reports. */
+    /** Returns whether the member reports that it is the leader. */
     public boolean isLeader() {
         return new MetricsClient(endpoint).isLeader();
     }
 
     private void awaitExit() {
-        Await.until(name + " has ended", TIMEOUT, () -> !requireProcess().isAlive());
+        Await.until(name + " exits", TIMEOUT, () -> !requireProcess().isAlive());
     }
 
     private Process requireProcess() {
         if (process == null) {
-            throw new IllegalStateException(name + " has no process of its own");
+            throw new IllegalStateException(name + " is not running as a separate process");
         }
         return process;
     }
 
-    /** The etcd that is running on this agent's data directory. */
+    /** Returns the etcd process that uses this agent's data directory. */
     public Optional<ProcessHandle> etcd() {
         return etcdProcess().flatMap(running -> ProcessHandle.of(running.pid()));
     }
@@ -323,31 +323,31 @@ public final class TestAgent {
     Optional<RunningProcess> etcdProcess() {
         List<RunningProcess> matches = RunningProcess.findByEnvironment("etcd", "ETCD_DATA_DIR=" + dataDirectory());
         if (matches.size() > 1) {
-            throw new AssertionError("two etcds on one data directory: " + matches);
+            throw new AssertionError("multiple etcd processes share a data directory: " + matches);
         }
         return matches.stream().findFirst();
     }
 
-    /** Kills its etcd, as a crash does, and tells the observer that it was the test. */
+    /** Kills etcd with SIGKILL, and tells the observer to attribute the outage to the test. */
     public void killEtcd(OutageObserver observer) {
-        // The agent starts etcd with setsid(1), so for a moment the process is not etcd yet.
-        ProcessHandle etcd = Await.until("etcd of " + name + " runs", TIMEOUT, this::etcd, Optional::isPresent)
+        // The agent starts etcd through setsid(1), so the process is briefly not named etcd.
+        ProcessHandle etcd = Await.until("etcd is running on " + name, TIMEOUT, this::etcd, Optional::isPresent)
                 .orElseThrow();
         observer.expectKill(name);
         if (!etcd.destroyForcibly()) {
-            throw new AssertionError("etcd of " + name + " ended before the test could end it");
+            throw new AssertionError("etcd on " + name + " exited before it could be killed");
         }
         awaitEtcdExit(etcd);
     }
 
     private void awaitEtcdExit(ProcessHandle etcd) {
         Await.until(
-                "etcd of " + name + " is gone",
+                "etcd exits on " + name,
                 TIMEOUT,
                 () -> RunningProcess.of(etcd.pid()).isEmpty());
     }
 
-    /** Ends the agent if it is running. */
+    /** Stops the agent if it is running. */
     void shutDown() {
         if (embeddedAgent != null) {
             terminate();
@@ -356,11 +356,11 @@ public final class TestAgent {
         }
     }
 
-    /** Kills its etcd. The agent starts it again only when it is told to, or when it is started itself. */
+    /** Kills etcd if it is running. The agent restarts it only on request or on its own startup. */
     public void destroyEtcd() {
         etcd().ifPresent(etcdProcess -> {
             if (!etcdProcess.destroyForcibly() && etcdProcess.isAlive()) {
-                throw new AssertionError("etcd of " + name + " cannot be killed");
+                throw new AssertionError("cannot kill etcd on " + name);
             }
             awaitEtcdExit(etcdProcess);
         });

@@ -16,7 +16,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.IntStream;
 
-/** A cluster of real etcd members, each with a real agent, on loopback addresses of its own. */
+/** A cluster of etcd members with one agent each, on a private range of loopback addresses. */
 public final class TestAgents implements AutoCloseable {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -32,7 +32,7 @@ public final class TestAgents implements AutoCloseable {
         links = setup.links() ? Optional.of(new Links(range, setup.size())) : Optional.empty();
     }
 
-    /** Starts agents as a setup says, and waits until each is registered and sees a healthy cluster. */
+    /** Starts the agents and waits until all are registered and report a healthy cluster. */
     public static TestAgents start(AgentsSetup setup) {
         TestAgents cluster = new TestAgents(setup);
         try {
@@ -51,12 +51,12 @@ public final class TestAgents implements AutoCloseable {
         return List.copyOf(agents);
     }
 
-    /** One agent, counted from 0. */
+    /** Returns an agent by zero-based index. */
     public TestAgent get(int index) {
         return agents.get(index);
     }
 
-    /** All links of an agent, including the one to its own member. The setup must have links. */
+    /** Returns all links of an agent, including the one to its own member. Requires a setup with links. */
     public List<Link> links(TestAgent agent) {
         return links.orElseThrow(() -> new IllegalStateException("these agents have no links"))
                 .forAgent(number(agent));
@@ -65,23 +65,23 @@ public final class TestAgents implements AutoCloseable {
     private int number(TestAgent agent) {
         int index = agents.indexOf(agent);
         if (index < 0) {
-            throw new IllegalArgumentException(agent.name() + " is none of these agents");
+            throw new IllegalArgumentException(agent.name() + " is not part of this cluster");
         }
         return index + 1;
     }
 
-    /** The address at which an agent serves other machines, if the setup says that it does. */
+    /** Returns the address of an agent's remote listener. */
     public String remoteAddress(TestAgent agent) {
         return range.address(number(agent)) + ":" + AgentsSetup.REMOTE_PORT;
     }
 
-    /** The agent whose member is the leader, according to that agent. */
+    /** Returns the agent that reports its own member as the leader. */
     public TestAgent leader() {
-        return Await.until("a member leads", TIMEOUT, this::leaders, leaders -> leaders.size() == 1)
+        return Await.until("a leader is elected", TIMEOUT, this::leaders, leaders -> leaders.size() == 1)
                 .get(0);
     }
 
-    /** Throws if an agent does not know the leader, as in the middle of an election. */
+    /** Throws if an agent cannot determine the leader, for example during an election. */
     private List<TestAgent> leaders() throws AgentException {
         List<TestAgent> leaders = new ArrayList<>();
         for (TestAgent agent : agents) {
@@ -98,10 +98,10 @@ public final class TestAgents implements AutoCloseable {
                 .anyMatch(member -> member.leader() && member.id().equals(localId));
     }
 
-    /** The agent whose member leads, according to the members themselves. Agents may be down. */
+    /** Like {@link #leader}, but queries the members directly, so it works while agents are down. */
     public TestAgent leaderByMetrics() {
         return Await.until(
-                        "a member leads",
+                        "a leader is elected",
                         TIMEOUT,
                         () -> agents.stream().filter(TestAgent::isLeader).findFirst(),
                         Optional::isPresent)
@@ -113,50 +113,48 @@ public final class TestAgents implements AutoCloseable {
         return agents.stream().filter(agent -> agent != leader).toList();
     }
 
-    /** Waits until every member is healthy, and there is neither a restart lock nor a disruption record. */
+    /** Waits until the cluster is healthy, with no restart lock and no disruption record. */
     public void awaitIdle() {
         awaitHealthy();
         Await.until(
-                "lock and record are free",
+                "the restart lock and the disruption record are released",
                 TIMEOUT,
                 () -> agents.get(0).client().lock(),
                 lock -> lock.equals(new LockView(null, List.of(), null)));
     }
 
-    /** Revokes the leases of all keys in the queue of the restart lock, as if those of dead agents had expired. */
+    /** Revokes the leases of the restart lock's holder and waiters, as if they had expired. */
     public void revokeLocks() {
         Etcdctl etcd = new Etcdctl(leaderByMetrics().endpoint());
         etcd.keys("/etcd-agent/lock/restart/")
                 .forEach(key -> etcd.run("lease", "revoke", key.substring(key.lastIndexOf('/') + 1)));
     }
 
-    /** Waits until every agent is registered, finds the cluster healthy and accepts operations. */
+    /** Waits until every agent is registered, reports a healthy cluster and accepts operations. */
     public void awaitHealthy() {
         agents.forEach(TestAgent::awaitReady);
         agents.forEach(agent -> Await.until(
-                agent.name() + " finds the cluster healthy",
+                agent.name() + " reports a healthy cluster",
                 TIMEOUT,
                 () -> agent.client().freshHealth().cluster(),
                 cluster -> cluster.reasons().isEmpty()));
-        // An agent that is not registered in etcd counts as missing, and then no rollout begins.
+        // A rollout does not start while an agent is unregistered.
         Await.until(
                 "every agent is registered",
                 TIMEOUT,
                 () -> agents.get(0).client().agents().agents().size() >= agents.size());
     }
 
-    /**
-     * Makes a new cluster out of an agent's member: etcd starts again without its data, and with another cluster token.
-     */
+    /** Restarts an agent's member as a new cluster, with no data and a different cluster token. */
     public void recreateCluster(TestAgent agent) {
         agent.terminate();
         agent.destroyEtcd();
         Path nodeDirectory = directory.resolve(agent.name());
         Path environment = nodeDirectory.resolve("etcd.env");
         try {
-            Files.move(nodeDirectory.resolve("data"), nodeDirectory.resolve("data-of-before"));
+            Files.move(nodeDirectory.resolve("data"), nodeDirectory.resolve("data.old"));
             String settings = Files.readString(environment, StandardCharsets.UTF_8);
-            Files.writeString(environment, settings.replace("_TOKEN=", "_TOKEN=anew-"), StandardCharsets.UTF_8);
+            Files.writeString(environment, settings.replace("_TOKEN=", "_TOKEN=new-"), StandardCharsets.UTF_8);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -171,9 +169,8 @@ public final class TestAgents implements AutoCloseable {
         URI advertised = links.isEmpty()
                 ? client
                 : URI.create("http://" + Links.hostName(number) + ":" + LoopbackAddresses.CLIENT_PORT);
-        // Twice etcd's defaults. On a busy machine a leader can be silent for more than a second, and an accidental
-        // election changes the order of a rollout. With longer times, etcd would extend the shortest leases of the
-        // tests.
+        // Twice etcd's defaults: a busy machine can stall the leader for over a second, and a spurious election changes
+        // the order of a rollout. Higher values would raise etcd's minimum lease TTL above what the tests use.
         Map<String, String> etcd =
                 new HashMap<>(Map.of("ETCD_HEARTBEAT_INTERVAL", "200", "ETCD_ELECTION_TIMEOUT", "2000"));
         etcd.putAll(range.memberSettings("http", nodeDirectory, number, setup.size()));
@@ -182,7 +179,7 @@ public final class TestAgents implements AutoCloseable {
         Path environment = nodeDirectory.resolve("etcd.env");
         Path hosts = nodeDirectory.resolve("hosts");
         List<String> lines = new ArrayList<>();
-        // packaging/test.sh looks for this, to end processes that are left over from a test that it has stopped.
+        // The test runner uses this marker to kill the leftover processes of an aborted test.
         Optional.ofNullable(System.getenv("TEST_JOB")).ifPresent(job -> lines.add("TEST_JOB=" + job));
         etcd.forEach((variable, value) -> lines.add(variable + "=" + value));
         try {
@@ -193,7 +190,7 @@ public final class TestAgents implements AutoCloseable {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        // Program and log are outside of the state directory, because tests fill or remove that.
+        // Keep the binary and the log outside the state directory, which some tests fill or delete.
         TestAgent agent = new TestAgent(
                 nodeDirectory,
                 client,
@@ -216,16 +213,16 @@ public final class TestAgents implements AutoCloseable {
                 "ETCD_AGENT_HEALTH_INTERVAL",
                 "1"));
         if (links.isPresent()) {
-            // Otherwise the agent would find the address at which its etcd listens, and bypass the links.
+            // Otherwise the agent would discover etcd's listen address and bypass the links.
             settings.put("ETCD_AGENT_ENDPOINT", advertised.toString());
         }
         setup.remoteCa().ifPresent(ca -> settings.putAll(remoteSettings(number, ca)));
         return settings;
     }
 
-    private Map<String, String> remoteSettings(int number, TestCertificates ca) {
+    private Map<String, String> remoteSettings(int number, TestCertificates certificates) {
         String address = range.address(number);
-        TestCertificates.IssuedCertificate issued = ca.issue("agent-" + address, List.of("IP:" + address));
+        TestCertificates.IssuedCertificate issued = certificates.issue("agent-" + address, List.of("IP:" + address));
         return Map.of(
                 "ETCD_AGENT_LISTEN",
                 address + ":" + AgentsSetup.REMOTE_PORT,
@@ -234,14 +231,14 @@ public final class TestAgents implements AutoCloseable {
                 "ETCD_AGENT_LISTEN_KEY",
                 issued.key().toString(),
                 "ETCD_AGENT_LISTEN_CACERT",
-                ca.ca().toString(),
+                certificates.ca().toString(),
                 "ETCD_AGENT_REMOTE_OBSERVE",
                 "cn:" + AgentsSetup.OBSERVER,
                 "ETCD_AGENT_REMOTE_OPERATE",
                 "cn:" + AgentsSetup.OPERATOR);
     }
 
-    /** Keeps the logs of agents and members after the test, to find out why it failed. */
+    /** Saves the agent and etcd logs for debugging. */
     private void saveLogs(TestAgent agent) {
         Path targetDirectory =
                 Path.of("target", "agent-logs", directory.getFileName().toString(), agent.name());

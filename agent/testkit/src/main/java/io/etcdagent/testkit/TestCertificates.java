@@ -9,10 +9,7 @@ import java.time.ZoneOffset;
 import java.util.ArrayList;
 import java.util.List;
 
-/**
- * A certificate authority for one test, made with openssl. Keys are in PKCS#8, and on an elliptic curve unless a method
- * says otherwise.
- */
+/** A test CA backed by openssl. Keys are PKCS#8 and use P-256 unless stated otherwise. */
 public final class TestCertificates {
 
     private static final String VALIDITY_DAYS = "10";
@@ -28,15 +25,10 @@ public final class TestCertificates {
         this.authority = authority;
     }
 
-    /**
-     * A certificate and its key.
-     *
-     * @param certificate PEM
-     * @param key PEM, PKCS#8
-     */
+    /** The PEM files of a certificate and its PKCS#8 key. */
     public record IssuedCertificate(Path certificate, Path key) {}
 
-    /** Creates a directory with a new authority. */
+    /** Creates a new CA in a directory. */
     public static TestCertificates create(Path directory) {
         FileTree.createDirectories(directory);
         IssuedCertificate authority =
@@ -53,10 +45,10 @@ public final class TestCertificates {
     }
 
     /**
-     * Issues a certificate for servers and clients that is valid for ten days.
+     * Issues a server and client certificate that is valid for ten days.
      *
-     * @param name the common name, with which the names of the files begin
-     * @param subjectAltNames as openssl writes them: {@code IP:127.0.0.1}, {@code DNS:localhost}
+     * @param name the common name, also used as the base name of the files
+     * @param subjectAltNames in openssl syntax, such as {@code IP:127.0.0.1} or {@code DNS:localhost}
      */
     public IssuedCertificate issue(String name, List<String> subjectAltNames) {
         return issueWithSubject("/CN=" + name, name, subjectAltNames);
@@ -79,8 +71,8 @@ public final class TestCertificates {
             Files.writeString(database, "");
             Files.writeString(settings, """
                     [ca]
-                    default_ca = it
-                    [it]
+                    default_ca = test_ca
+                    [test_ca]
                     database = %s
                     new_certs_dir = %s
                     rand_serial = yes
@@ -113,10 +105,10 @@ public final class TestCertificates {
     }
 
     /**
-     * Issues a certificate to any subject.
+     * Issues a certificate with an arbitrary subject.
      *
-     * @param subject as openssl writes it: {@code /O=somebody/CN=somewhere}
-     * @param baseName with which the names of the files begin
+     * @param subject in openssl syntax, such as {@code /O=example/CN=client}
+     * @param baseName the base name of the files
      */
     public IssuedCertificate issueWithSubject(String subject, String baseName, List<String> subjectAltNames) {
         return issue(subject, baseName, subjectAltNames, SERVER_AND_CLIENT_AUTH, ELLIPTIC_CURVE, VALIDITY_DAYS);

@@ -29,18 +29,18 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Clients that keep writing to a cluster and remember which writes were acknowledged. Afterwards every member must have
- * all of these. The clients share no code with the agent. A write whose outcome is unknown does not count.
+ * Writes to a cluster continuously and verifies afterwards that every member has every acknowledged write. Writes with
+ * an unknown outcome are ignored. Shares no code with the agent.
  */
 public final class Workload implements AutoCloseable {
 
-    /** Keeps the load small on a machine that runs the whole cluster. */
+    /** Keeps the load low, because one machine runs the entire cluster. */
     private static final Duration DEFAULT_WRITE_INTERVAL = Duration.ofMillis(10);
 
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(60);
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(60);
 
-    /** How many keys to read at once. They are far smaller than the 4 MiB that gRPC accepts as one answer. */
+    /** Keeps responses far below gRPC's limit of 4 MiB. */
     private static final int PAGE_SIZE = 1_000;
 
     private final List<Member> members;
@@ -48,8 +48,9 @@ public final class Workload implements AutoCloseable {
     private final List<Writer> writers = new ArrayList<>();
 
     /**
-     * An acknowledged write that a member does not have. {@code found} is the value that it has instead; empty if it
-     * has none.
+     * An acknowledged write that is missing on a member.
+     *
+     * @param actualValue the value that the member has instead, if any
      */
     public record LostWrite(URI member, String key, String value, Optional<String> actualValue) {}
 
@@ -58,17 +59,17 @@ public final class Workload implements AutoCloseable {
         this.writeInterval = writeInterval;
     }
 
-    /** Starts that many writers on a cluster without TLS. */
+    /** Starts writers on a cluster without TLS. */
     public static Workload start(List<URI> endpoints, int writers) {
         return start(endpoints, writers, Optional.empty(), DEFAULT_WRITE_INTERVAL);
     }
 
     /**
-     * Starts that many writers.
+     * Starts writers.
      *
-     * @param endpoints the client URL of every member; each writer begins with another one
-     * @param tls empty for plain connections
-     * @param writeInterval how long each writer waits after each write
+     * @param endpoints the client URLs of all members; each writer prefers a different one
+     * @param tls the TLS context, or empty for plaintext
+     * @param writeInterval the pause after each write
      */
     public static Workload start(List<URI> endpoints, int writers, Optional<SslContext> tls, Duration writeInterval) {
         Workload workload = new Workload(
@@ -88,12 +89,12 @@ public final class Workload implements AutoCloseable {
         return writers.stream().mapToInt(Writer::acknowledged).sum();
     }
 
-    /** The longest time that any single writer had to wait for an acknowledgement, after its first one. */
+    /** Returns the longest time that any writer waited for an acknowledgment, excluding its first write. */
     public Duration maxStall() {
         return writers.stream().map(Writer::maxStall).max(Duration::compareTo).orElse(Duration.ZERO);
     }
 
-    /** Waits until each writer has that many more acknowledged writes. */
+    /** Waits until each writer has {@code count} more acknowledged writes. */
     public void awaitMore(int count, Duration timeout) {
         for (Writer writer : writers) {
             int target = writer.acknowledged() + count;
@@ -102,10 +103,9 @@ public final class Workload implements AutoCloseable {
     }
 
     /**
-     * Ends the writing, and reads everything back through each member. Each must answer within a minute.
+     * Stops the writers and reads all keys back from each member, which must respond within a minute.
      *
-     * @return the acknowledged writes that are missing. An empty list proves something only if {@link #acknowledged} is
-     *     not 0.
+     * @return the acknowledged writes that are missing; meaningful only if {@link #acknowledged} is positive
      */
     public List<LostWrite> stopAndFindLostWrites() {
         stop();
@@ -126,10 +126,10 @@ public final class Workload implements AutoCloseable {
                 Thread.currentThread().interrupt();
             }
             if (writer.isAlive()) {
-                throw new AssertionError(writer.getName() + " does not end");
+                throw new AssertionError(writer.getName() + " did not stop");
             }
-            // A second attempt of a write could otherwise restore a key that the test deletes after the end.
-            Await.until("all writes are answered", STOP_TIMEOUT, () -> writer.inFlight.get() == 0);
+            // Otherwise, a hedged write still in flight could restore a key that the test deletes later.
+            Await.until("no write is in flight", STOP_TIMEOUT, () -> writer.inFlight.get() == 0);
         }
     }
 
@@ -156,7 +156,7 @@ public final class Workload implements AutoCloseable {
             return KVGrpc.newFutureStub(channel).withDeadlineAfter(CALL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         }
 
-        /** Reads with a linearizable read, and tries again until the member answers. */
+        /** Reads a prefix with a linearizable read, retrying until the member responds. */
         Map<String, String> read(String prefix) {
             byte[] rangeEnd = prefix.getBytes(StandardCharsets.UTF_8);
             rangeEnd[rangeEnd.length - 1]++;
@@ -165,7 +165,7 @@ public final class Workload implements AutoCloseable {
                     .setRangeEnd(ByteString.copyFrom(rangeEnd))
                     .build();
             List<KeyValue> keyValues = Await.until(
-                    endpoint + " reads what was written",
+                    endpoint + " returns the written keys",
                     READ_TIMEOUT,
                     () -> kvStub().range(range).get().getKvsList(),
                     ignored -> true);
@@ -176,14 +176,14 @@ public final class Workload implements AutoCloseable {
         }
     }
 
-    /** Writes one key after the other, each with a value of its own, so that a write may be sent twice. */
+    /** Writes sequential keys with fixed values, so that writes are idempotent. */
     private final class Writer extends Thread {
 
         private static final Duration WRITE_TIMEOUT = Duration.ofSeconds(5);
 
         /**
-         * After this time, the next member is asked as well. If a follower forwards a proposal while the leader
-         * changes, etcd drops it and tells nobody. A client that only waits would then stall for seconds.
+         * The delay before the write is also sent to the next member. etcd silently drops a proposal that is forwarded
+         * during a leader change, which would stall an unhedged client for seconds.
          */
         private static final Duration HEDGE_DELAY = Duration.ofMillis(50);
 
@@ -243,7 +243,7 @@ public final class Workload implements AutoCloseable {
                     return true;
                 }
                 if (outcome != null && (attempt + 1) % members.size() == 0) {
-                    // All members refuse immediately. Wait, so that this is no busy loop.
+                    // Back off if all members fail immediately.
                     TimeUnit.MILLISECONDS.sleep(HEDGE_DELAY.toMillis());
                 }
             }
@@ -260,7 +260,7 @@ public final class Workload implements AutoCloseable {
         }
 
         private synchronized void recordAcknowledged(int number) {
-            // Before the first one, the writer only connects.
+            // The time before the first acknowledgment is connection setup, not a stall.
             if (!acknowledged.isEmpty()) {
                 recordStall();
             }

@@ -1,6 +1,6 @@
 /**
- * Helpers for tests, the quickstart and the benchmarks: real etcd members and real agents, faults to inject, writers
- * that count acknowledged writes, and an observer that records outages.
+ * Support for tests, the quickstart and the benchmarks: local etcd clusters with agents, fault injection, a write
+ * workload, and an outage observer.
  */
 @NullMarked
 package io.etcdagent.testkit;

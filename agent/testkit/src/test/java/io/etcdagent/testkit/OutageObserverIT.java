@@ -11,7 +11,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 
-/** Ends real members. An end that the test does not announce must count as caused by an agent. */
+/** Stops and kills real members. Any outage that the test does not declare must be attributed to an agent. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class OutageObserverIT {
 
@@ -75,12 +75,12 @@ final class OutageObserverIT {
         }
     }
 
-    /** Also waits for the observer: a member is healthy a moment before it serves clients. */
+    /** Also waits for the observer, because a member is healthy slightly before it logs that it serves clients. */
     private void restart(OutageObserver observer, EtcdProcess... members) {
         List.of(members).forEach(EtcdProcess::start);
         cluster.awaitHealthy(TIMEOUT);
         Await.until(
-                "the outages are over",
+                "all outages have ended",
                 TIMEOUT,
                 observer::outages,
                 outages -> outages.stream().allMatch(outage -> outage.end().isPresent()));

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Checks the times of outages with a log that the test writes, and with a process that is not etcd. */
+/** Tests outage timing with a synthetic log and a dummy process. */
 final class OutageTimesTest {
 
     private static final Instant START = Instant.parse("2024-05-01T10:00:00Z");
@@ -97,7 +97,7 @@ final class OutageTimesTest {
         member = new OutageObserver.MemberTracker(
                 "a", Optional.empty(), () -> RunningProcess.of(process.pid()), healthy::get);
         member.poll(tick(1), tick(2));
-        assertEquals(List.of(), member.outages(), "healthy or not, it runs");
+        assertEquals(List.of(), member.outages(), "a running member is not down, even if unhealthy");
         process.destroyForcibly().onExit().join();
         member.poll(tick(2), tick(3));
         process = new ProcessBuilder("sleep", "600").start();

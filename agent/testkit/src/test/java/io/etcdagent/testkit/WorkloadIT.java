@@ -42,7 +42,7 @@ final class WorkloadIT {
             cluster.member(0).start();
             cluster.member(1).start();
             workload.awaitMore(5, TIMEOUT);
-            // An answer may have been on its way when the second member was killed.
+            // Allow for a response that was in flight when the second member was killed.
             assertTrue(workload.maxStall().compareTo(outage.dividedBy(2)) > 0, workload.maxStall()::toString);
         }
     }
@@ -58,7 +58,7 @@ final class WorkloadIT {
             List<String> newKeys = etcdctl.keys("/written/").stream()
                     .filter(key -> !existingKeys.contains(key))
                     .toList();
-            // Not the first ones: the members have just come back, and may not have acknowledged them.
+            // Use the last keys: the first writes may not have been acknowledged while members were restarting.
             String deletedKey = newKeys.get(newKeys.size() - 2);
             String changedKey = newKeys.get(newKeys.size() - 1);
             writer.delete(deletedKey.getBytes(StandardCharsets.UTF_8));
