@@ -183,7 +183,7 @@ final class Agent implements AutoCloseable {
                         cluster.registry(),
                         cluster.coordinationClient(),
                         () -> cluster.latestView().members()),
-                new DataApi(new DataReader(cluster.newDataClient(), cluster::connectTo)),
+                new DataApi(new DataReader(cluster.newDataClient(), cluster::connection)),
                 new RollbackAcceptance(
                         core.dependencies(), services.otherClusters(), rollbacks, core.rollouts()::abortActive)::accept,
                 services.backups()::view,

@@ -33,10 +33,10 @@ import java.util.function.Function;
 public final class AgentCore implements AutoCloseable {
 
     /**
-     * The access to the local member's data that recovery, rebuild and maintenance need.
+     * Gives recovery, rebuild and maintenance operations access to the local member's data.
      *
      * @param diagnosis diagnoses the local member from an observation
-     * @param highWater returns the highest log position and revision observed in a cluster
+     * @param highWater returns the highest log position observed in a cluster
      */
     public record DataAccess(
             Function<HealthObservation, DiagnosisReport> diagnosis,

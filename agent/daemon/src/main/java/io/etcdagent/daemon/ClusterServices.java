@@ -167,7 +167,7 @@ public final class ClusterServices {
     }
 
     /** Returns a connection to the member with this name or ID, or to the local member for an empty string. */
-    public EtcdConnection connectTo(String nameOrId) throws EtcdException {
+    public EtcdConnection connection(String nameOrId) throws EtcdException {
         if (nameOrId.isEmpty()) {
             return host.connections().get(config.endpoint());
         }

@@ -128,7 +128,7 @@ final class HostServices implements AgentCore.Extension {
                         config.backups().retention(),
                         time),
                 backupHooks,
-                cluster::connectTo,
+                cluster::connection,
                 cluster::latestView,
                 cluster::localNode,
                 cluster.coordinationClient(),

@@ -285,7 +285,7 @@ public final class Main {
                 .filter(member -> environment.containsKey("NOTIFY_SOCKET"))
                 .map(member ->
                         SandboxMounts.capture(member.settings().dataDirectory().value()));
-        CountDownLatch never = new CountDownLatch(1);
+        CountDownLatch neverReleased = new CountDownLatch(1);
         boolean provisional = report.isProvisional();
         while (provisional || dataDirectory.isPresent()) {
             if (provisional) {
@@ -306,9 +306,9 @@ public final class Main {
                         + " Exiting so that systemd restarts the agent.");
                 return;
             }
-            never.await(
+            neverReleased.await(
                     provisional ? DISCOVERY_INTERVAL_SECONDS : DATA_DIRECTORY_CHECK_INTERVAL_SECONDS, TimeUnit.SECONDS);
         }
-        never.await();
+        neverReleased.await();
     }
 }

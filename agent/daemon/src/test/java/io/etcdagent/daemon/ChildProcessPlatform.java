@@ -88,8 +88,8 @@ class ChildProcessPlatform extends Platform {
 
     /** Starts etcd if it is down, as systemd would at boot. */
     @Override
-    void initializeUnit(EtcdUnit unit, OperationStore journal, UnitHistory history) throws UnitException {
-        if (!canStartEtcd(journal)) {
+    void initializeUnit(EtcdUnit unit, OperationStore store, UnitHistory history) throws UnitException {
+        if (!canStartEtcd(store)) {
             return;
         }
         UnitState state = unit.state();
@@ -100,15 +100,15 @@ class ChildProcessPlatform extends Platform {
                 unit.start();
             } catch (UnitException e) {
                 // The agent keeps running so that it can report the failure.
-                log.error("{}; see also: etcd-agentctl health", e.getMessage());
+                log.error("{}", e.getMessage());
             }
         }
     }
 
     /** After an unfinished operation, only crash recovery may decide whether etcd is started. */
-    private static boolean canStartEtcd(OperationStore journal) {
+    private static boolean canStartEtcd(OperationStore store) {
         try {
-            return journal.read().flatMap(OperationCheckpoint::findUnfinished).isEmpty();
+            return store.read().flatMap(OperationCheckpoint::findUnfinished).isEmpty();
         } catch (OperationStoreException e) {
             log.error("Not starting etcd: {}", e.getMessage());
             return false;

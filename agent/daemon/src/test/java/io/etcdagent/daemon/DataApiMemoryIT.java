@@ -40,7 +40,7 @@ final class DataApiMemoryIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** Enough keys that their values do not fit into the heap. */
+    /** The values of this many keys exceed the heap size. */
     private static final int KEY_COUNT = 20_000;
 
     private static final int VALUE_BYTES = 2_000;

@@ -84,7 +84,7 @@ public final class FaultInjectingAgent {
             return new FakeTime(() -> System.nanoTime() + points.clockOffset().toNanos());
         }
 
-        /** Short enough for a test to wait for. */
+        /** Shortened so that tests can wait for a measurement. */
         @Override
         Duration nodeCheckInterval() {
             return Duration.ofSeconds(3);

@@ -94,12 +94,12 @@ class LayersTest {
     void layers_dependOnlyOnLowerLayers() {
         for (int index = 0; index < LAYERS.size(); index++) {
             String[] higherLayers = Stream.concat(
-                            Stream.of(DAEMON, packageOf(ADAPTERS)),
-                            LAYERS.subList(0, index).stream().map(LayersTest::packageOf))
+                            Stream.of(DAEMON, packageName(ADAPTERS)),
+                            LAYERS.subList(0, index).stream().map(LayersTest::packageName))
                     .toArray(String[]::new);
             noClasses()
                     .that()
-                    .resideInAPackage(packageOf(LAYERS.get(index)))
+                    .resideInAPackage(packageName(LAYERS.get(index)))
                     .should()
                     .dependOnClassesThat()
                     .resideInAnyPackage(higherLayers)
@@ -111,10 +111,10 @@ class LayersTest {
     void operationEngine_dependsOnNoProcedurePackage() {
         noClasses()
                 .that()
-                .resideInAPackage(packageOf("operation"))
+                .resideInAPackage(packageName("operation"))
                 .should()
                 .dependOnClassesThat()
-                .resideInAnyPackage(packageOf("operation.replace"), packageOf("operation.maintenance"))
+                .resideInAnyPackage(packageName("operation.replace"), packageName("operation.maintenance"))
                 .check(CLASSES);
     }
 
@@ -131,7 +131,7 @@ class LayersTest {
     void unitStart_isCalledOnlyByEtcdStarter() {
         noClasses()
                 .that()
-                .resideOutsideOfPackage(packageOf("unit"))
+                .resideOutsideOfPackage(packageName("unit"))
                 .and()
                 .doNotHaveSimpleName("EtcdStarter")
                 .should()
@@ -166,7 +166,7 @@ class LayersTest {
                         call -> components.stream().anyMatch(call.getTargetOwner()::isEquivalentTo)));
 
         rule.check(CLASSES);
-        rule.check(new ClassFileImporter().importPackages(packageOf("simulation")));
+        rule.check(new ClassFileImporter().importPackages(packageName("simulation")));
     }
 
     @Test
@@ -178,7 +178,7 @@ class LayersTest {
     void grpc_isUsedOnlyByEtcdPackage() {
         noClasses()
                 .that()
-                .resideOutsideOfPackage(packageOf("etcd"))
+                .resideOutsideOfPackage(packageName("etcd"))
                 .should()
                 .dependOnClassesThat()
                 .resideInAnyPackage("io.grpc..", "io.etcd..")
@@ -190,11 +190,11 @@ class LayersTest {
     void httpPackage_doesNotDependOnAgentLogic() {
         noClasses()
                 .that()
-                .resideInAPackage(packageOf("http"))
+                .resideInAPackage(packageName("http"))
                 .should()
                 .dependOnClassesThat(resideInAPackage(DAEMON + "..")
                         .and(resideOutsideOfPackages(
-                                packageOf("http"), packageOf("tls"), packageOf("storage"), packageOf("time")))
+                                packageName("http"), packageName("tls"), packageName("storage"), packageName("time")))
                         .and(not(assignableTo(Output.class)))
                         .and(not(assignableTo(ClientDisconnectedException.class))))
                 .check(CLASSES);
@@ -204,7 +204,7 @@ class LayersTest {
     void netty_isUsedOnlyByNetworkCode() {
         noClasses()
                 .that()
-                .resideOutsideOfPackages(packageOf("http"), packageOf("supervision"), packageOf("etcd"))
+                .resideOutsideOfPackages(packageName("http"), packageName("supervision"), packageName("etcd"))
                 .and()
                 .doNotHaveFullyQualifiedName(ThreadPools.class.getName())
                 .should()
@@ -255,7 +255,7 @@ class LayersTest {
         assertTrue(CLASSES.stream().noneMatch(javaClass -> javaClass.getName().endsWith("Test")));
     }
 
-    private static String packageOf(String layer) {
+    private static String packageName(String layer) {
         return DAEMON + "." + layer;
     }
 }

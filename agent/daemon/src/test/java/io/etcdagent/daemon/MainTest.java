@@ -34,7 +34,8 @@ class MainTest {
 
         @Override
         EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
-            return EtcdDiscovery.DiscoveryResult.unknown(List.of(ConfigProblem.blocking("no etcd here", "Install it")));
+            return EtcdDiscovery.DiscoveryResult.unknown(
+                    List.of(ConfigProblem.blocking("etcd not found", "Install it")));
         }
     }
 
@@ -107,7 +108,7 @@ class MainTest {
                 result.toString());
         assertTrue(hasLine(result.out(), "ETCD_AGENT_LOG_LEVEL +debug +environment"), result.toString());
         assertTrue(hasLine(result.out(), "ETCD_AGENT_UNIT +etcd.service +default"), result.toString());
-        assertTrue(hasLine(result.out(), "PROBLEM  no etcd here. Install it"), result.toString());
+        assertTrue(hasLine(result.out(), "PROBLEM  etcd not found. Install it"), result.toString());
         assertEquals(2, result.status());
     }
 
@@ -124,7 +125,7 @@ class MainTest {
 
     @Test
     void run_noMember_printsCauseAndExitsWithOne() throws Exception {
-        assertEquals(new RunResult(1, List.of(), List.of("etcd-agent: no etcd here. Install it")), run(Map.of()));
+        assertEquals(new RunResult(1, List.of(), List.of("etcd-agent: etcd not found. Install it")), run(Map.of()));
     }
 
     @ParameterizedTest

@@ -57,7 +57,7 @@ final class RecoverIT {
 
     private static final AgentProgram FAULT_INJECTING = FaultInjectingAgent.PROGRAM;
 
-    private static final String MARKER_VALUE = "a value that every disk has";
+    private static final String MARKER_VALUE = "marker value to corrupt";
 
     private final TestAgents agents;
     private final TestAgent target;
@@ -215,7 +215,7 @@ final class RecoverIT {
             target.start(FAULT_INJECTING);
             target.awaitResponding();
             Await.until(
-                    "the record is gone after " + point,
+                    "the record is removed after " + point,
                     TIMEOUT,
                     () -> new Etcdctl(agents.leader().endpoint()).keys("/etcd-agent/disruption"),
                     List::isEmpty);

@@ -58,17 +58,17 @@ final class RolloutPlanningIT {
         Optional<String> pointer = etcdctl.keys(ROLLOUTS_PREFIX + "current").isEmpty()
                 ? Optional.empty()
                 : Optional.of(etcdctl.values(ROLLOUTS_PREFIX + "current").strip());
-        String record = "{\"version\":3,\"id\":\"of-the-future\",\"state\":\"running\"}";
-        etcdctl.run("put", ROLLOUTS_PREFIX + "of-the-future", record);
-        etcdctl.run("put", ROLLOUTS_PREFIX + "current", "{\"version\":1,\"id\":\"of-the-future\"}");
+        String record = "{\"version\":3,\"id\":\"newer-format\",\"state\":\"running\"}";
+        etcdctl.run("put", ROLLOUTS_PREFIX + "newer-format", record);
+        etcdctl.run("put", ROLLOUTS_PREFIX + "current", "{\"version\":1,\"id\":\"newer-format\"}");
 
-        agents.get(0).awaitPendingWork("of-the-future has format version 3");
+        agents.get(0).awaitPendingWork("newer-format has format version 3");
         AgentProblemException refusal =
                 assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
         assertEquals(503, refusal.problem().status());
-        assertEquals(record, etcdctl.values(ROLLOUTS_PREFIX + "of-the-future").strip());
+        assertEquals(record, etcdctl.values(ROLLOUTS_PREFIX + "newer-format").strip());
 
-        etcdctl.run("del", ROLLOUTS_PREFIX + "of-the-future");
+        etcdctl.run("del", ROLLOUTS_PREFIX + "newer-format");
         pointer.ifPresentOrElse(
                 value -> etcdctl.run("put", ROLLOUTS_PREFIX + "current", value),
                 () -> etcdctl.run("del", ROLLOUTS_PREFIX + "current"));

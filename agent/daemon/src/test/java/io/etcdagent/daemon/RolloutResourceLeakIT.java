@@ -103,7 +103,7 @@ final class RolloutResourceLeakIT {
             assertEquals(keys, countKeys(etcdctl));
             List<Footprint> after = footprints(agents);
             for (int i = 0; i < MEMBER_COUNT; i++) {
-                String comparison = before.get(i) + " became " + after.get(i);
+                String comparison = "before: " + before.get(i) + ", after: " + after.get(i);
                 assertEquals(before.get(i).threads(), after.get(i).threads());
                 assertTrue(after.get(i).heapKb() <= before.get(i).heapKb() + HEAP_TOLERANCE_KB, comparison);
             }

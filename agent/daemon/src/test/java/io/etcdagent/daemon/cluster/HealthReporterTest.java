@@ -216,7 +216,7 @@ class HealthReporterTest {
                 threeMembers().unit(Optional.of(failed)));
         assertNode(
                 DEGRADED,
-                "Cannot read the state of etcd.service: systemctl did not answer within 5 s",
+                "Cannot read the state of etcd.service: systemctl timed out after 5 s",
                 threeMembers().unit(Optional.empty()));
         assertNode(
                 UNAVAILABLE,

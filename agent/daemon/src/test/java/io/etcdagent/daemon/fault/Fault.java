@@ -23,18 +23,18 @@ enum Fault {
         }
 
         @Override
-        void inject(FaultScenario trial) {
-            trial.target().kill();
-            trial.cluster().revokeLock(trial.target());
-            trial.restartPeer().ifPresent(FaultScenario.SubmittedOperation::awaitFinished);
-            trial.target().start();
-            trial.target().awaitResponding();
-            trial.points().disarm();
+        void inject(FaultScenario scenario) {
+            scenario.target().kill();
+            scenario.cluster().revokeLock(scenario.target());
+            scenario.restartPeer().ifPresent(FaultScenario.SubmittedOperation::awaitFinished);
+            scenario.target().start();
+            scenario.target().awaitResponding();
+            scenario.points().disarm();
         }
     },
 
     /**
-     * The agent is frozen until its lease expires. If a peer manages to stop its own member meanwhile, the agent is
+     * The agent is frozen until its lease expires. If a peer manages to stop its member during that time, the agent is
      * thawed while that member is down.
      */
     AGENT_FROZEN_PEER_DOWN {
@@ -47,24 +47,24 @@ enum Fault {
         }
 
         @Override
-        void inject(FaultScenario trial) {
-            trial.target().freeze();
-            trial.cluster().revokeLock(trial.target());
-            trial.advanceClockPastLease();
-            FaultPoints peerPoints = FaultPoints.of(trial.peer());
+        void inject(FaultScenario scenario) {
+            scenario.target().freeze();
+            scenario.cluster().revokeLock(scenario.target());
+            scenario.advanceClockPastLease();
+            FaultPoints peerPoints = FaultPoints.of(scenario.peer());
             peerPoints.arm(InjectionPoint.ETCD_STOP_AFTER.id());
-            Optional<FaultScenario.SubmittedOperation> peerRestart = trial.restartPeer();
-            peerRestart.ifPresent(operation -> trial.await(
+            Optional<FaultScenario.SubmittedOperation> peerRestart = scenario.restartPeer();
+            peerRestart.ifPresent(operation -> scenario.await(
                     "the peer is suspended, finished or queued",
                     () -> peerPoints.isReached() || operation.isFinishedOrQueued()));
             // The agent resumes exactly where it was frozen.
-            trial.points().disarm();
-            trial.target().thaw();
-            trial.await(
+            scenario.points().disarm();
+            scenario.target().thaw();
+            scenario.await(
                     "the thawed agent has stopped etcd, finished or queued",
-                    () -> trial.operation().isFinishedOrQueued() || !trial.isOriginalEtcdRunning());
+                    () -> scenario.operation().isFinishedOrQueued() || !scenario.isOriginalEtcdRunning());
             peerPoints.disarm();
-            trial.operation().awaitFinished();
+            scenario.operation().awaitFinished();
             peerRestart.ifPresent(FaultScenario.SubmittedOperation::awaitFinished);
         }
     },
@@ -79,22 +79,22 @@ enum Fault {
         }
 
         @Override
-        void inject(FaultScenario trial) {
-            List<Link> links = trial.cluster().agents().links(trial.target());
-            trial.cluster().revokeLock(trial.target());
+        void inject(FaultScenario scenario) {
+            List<Link> links = scenario.cluster().agents().links(scenario.target());
+            scenario.cluster().revokeLock(scenario.target());
             links.forEach(Link::blackhole);
-            trial.advanceClockPastLease();
-            trial.points().disarm();
-            trial.await(
+            scenario.advanceClockPastLease();
+            scenario.points().disarm();
+            scenario.await(
                     "the agent detects the partition",
-                    () -> !trial.target()
+                    () -> !scenario.target()
                             .client()
                             .freshHealth()
                             .cluster()
                             .reasons()
                             .isEmpty());
             links.forEach(Link::restore);
-            trial.operation().awaitFinished();
+            scenario.operation().awaitFinished();
         }
     },
 
@@ -113,24 +113,24 @@ enum Fault {
 
         /** The next agent must not acquire the lock while the record still exists, or its restart would be refused. */
         @Override
-        void inject(FaultScenario trial) {
-            FaultScenario.SubmittedOperation next = trial.restartPeer().orElseThrow();
+        void inject(FaultScenario scenario) {
+            FaultScenario.SubmittedOperation next = scenario.restartPeer().orElseThrow();
             next.awaitFinishedOrQueued();
-            trial.await("the restart is canceled", () -> {
-                trial.target().client().cancelOperation(trial.operation().id());
+            scenario.await("the restart is canceled", () -> {
+                scenario.target().client().cancelOperation(scenario.operation().id());
                 return true;
             });
-            trial.points().releaseUntil(trial.point().id().replace("after", "before"));
-            trial.points().awaitReached();
-            trial.await("the lock queue is readable", () -> {
-                trial.require(
-                        trial.cluster().isInLockQueue(trial.target()),
+            scenario.points().releaseUntil(scenario.point().id().replace("after", "before"));
+            scenario.points().awaitReached();
+            scenario.await("the lock queue is readable", () -> {
+                scenario.require(
+                        scenario.cluster().isInLockQueue(scenario.target()),
                         "the lock was released before the canceled restart was undone");
                 return true;
             });
-            trial.points().disarm();
-            trial.operation().awaitFinished();
-            trial.require(
+            scenario.points().disarm();
+            scenario.operation().awaitFinished();
+            scenario.require(
                     next.awaitFinished().state() == OperationState.SUCCEEDED,
                     "the queued restart did not succeed: " + next.view());
         }
@@ -158,12 +158,12 @@ enum Fault {
          * operator has to.
          */
         @Override
-        void inject(FaultScenario trial) {
-            trial.target().killEtcd(trial.observer());
-            trial.points().disarm();
-            trial.operation().awaitFinished();
-            if (trial.point().isBeforeRecheck() || trial.point().stage() == InjectionPoint.Stage.VERIFIED) {
-                trial.startMember(trial.target());
+        void inject(FaultScenario scenario) {
+            scenario.target().killEtcd(scenario.observer());
+            scenario.points().disarm();
+            scenario.operation().awaitFinished();
+            if (scenario.point().isBeforeRecheck() || scenario.point().stage() == InjectionPoint.Stage.VERIFIED) {
+                scenario.startMember(scenario.target());
             }
         }
     },
@@ -176,15 +176,15 @@ enum Fault {
         }
 
         @Override
-        void inject(FaultScenario trial) {
-            trial.peer().killEtcd(trial.observer());
-            trial.points().disarm();
+        void inject(FaultScenario scenario) {
+            scenario.peer().killEtcd(scenario.observer());
+            scenario.points().disarm();
             // The operation may be unable to finish while the peer is down, because there is no quorum.
-            trial.await(
+            scenario.await(
                     "the operation has finished or restarted etcd",
-                    () -> trial.operation().isFinished() || trial.isEtcdRestarted());
-            trial.startMember(trial.peer());
-            trial.operation().awaitFinished();
+                    () -> scenario.operation().isFinished() || scenario.isEtcdRestarted());
+            scenario.startMember(scenario.peer());
+            scenario.operation().awaitFinished();
         }
     },
 
@@ -196,22 +196,22 @@ enum Fault {
         }
 
         @Override
-        void inject(FaultScenario trial) {
+        void inject(FaultScenario scenario) {
             // A member that was just started may not be able to lead yet.
-            boolean running = trial.point().compareTo(InjectionPoint.ETCD_STOP_AFTER) < 0;
-            trial.await("leadership has moved", () -> {
-                TestAgent leader = trial.cluster().agents().leaderByMetrics();
-                TestAgent next = running && leader != trial.target()
-                        ? trial.target()
-                        : trial.peers().stream()
+            boolean running = scenario.point().compareTo(InjectionPoint.ETCD_STOP_AFTER) < 0;
+            scenario.await("leadership has moved", () -> {
+                TestAgent leader = scenario.cluster().agents().leaderByMetrics();
+                TestAgent next = running && leader != scenario.target()
+                        ? scenario.target()
+                        : scenario.peers().stream()
                                 .filter(agent -> agent != leader)
                                 .findFirst()
                                 .orElseThrow();
-                trial.cluster().moveLeader(leader, next);
+                scenario.cluster().moveLeader(leader, next);
                 return next.isLeader();
             });
-            trial.points().disarm();
-            trial.operation().awaitFinished();
+            scenario.points().disarm();
+            scenario.operation().awaitFinished();
         }
     };
 
@@ -237,7 +237,7 @@ enum Fault {
     abstract Expectation expectation(InjectionPoint point);
 
     /** Injects the fault, resumes the operation, and removes the fault. The agents must then clean up on their own. */
-    abstract void inject(FaultScenario trial);
+    abstract void inject(FaultScenario scenario);
 
     private static Expectation restartedIfPastRecheck(InjectionPoint point) {
         return point.isBeforeRecheck() ? Expectation.EITHER : Expectation.RESTARTED;

@@ -106,12 +106,12 @@ final class FaultCluster implements AutoCloseable {
      */
     void awaitIdle() {
         for (TestAgent agent : all()) {
-            Await.until(agent.name() + " serves again", TIMEOUT, () -> {
+            Await.until(agent.name() + " serves linearizable reads", TIMEOUT, () -> {
                 member(agent).linearizableRead(ATTEMPT_TIMEOUT);
                 return true;
             });
         }
-        Await.until("the disruption record is gone", TIMEOUT, () -> !hasDisruptionRecord());
+        Await.until("the disruption record is removed", TIMEOUT, () -> !hasDisruptionRecord());
         Await.until("the lock queue is empty", TIMEOUT, this::lockQueue, List::isEmpty);
         for (TestAgent agent : all()) {
             agent.awaitReady();

@@ -81,11 +81,11 @@ final class FaultScenario {
         try (OutageObserver observer = OutageObserver.ofAgents(cluster.all());
                 Workload writers =
                         Workload.start(cluster.endpoints(), WRITER_COUNT, Optional.empty(), WRITE_INTERVAL)) {
-            FaultScenario trial = new FaultScenario(faultCase, cluster, target, observer);
-            faultCase.fault().inject(trial);
+            FaultScenario scenario = new FaultScenario(faultCase, cluster, target, observer);
+            faultCase.fault().inject(scenario);
             cluster.awaitIdle();
             writers.awaitMore(3, FaultCluster.TIMEOUT);
-            return trial.run(writers);
+            return scenario.run(writers);
         }
     }
 

@@ -84,7 +84,7 @@ class AgentSimulationTest {
             this.etcd = etcd;
             this.name = name;
             this.unit = new SimulatedUnit(scheduler, etcd, name);
-            this.rebootHook = new SimulatedRebootHook(scheduler, unit::isStopped, this::assertRebootRollout);
+            this.rebootHook = new SimulatedRebootHook(scheduler, unit::isStopped, this::reboot);
             this.disk = new SimulatedDisk(scheduler);
             this.memberCache = SimulatedAgent.memberCache(scheduler);
             this.endpoint = etcd.endpoint(name);
@@ -113,7 +113,7 @@ class AgentSimulationTest {
             startAgent(newProcess, restartDelay);
         }
 
-        private void assertRebootRollout() {
+        private void reboot() {
             Duration downtime = Duration.ofSeconds(5).plus(scheduler.randomLogDuration(Duration.ofMinutes(4)));
             rebootHook.nextBoot();
             if (losesDiskOnReboot) {
@@ -268,7 +268,7 @@ class AgentSimulationTest {
             for (String name : HOSTS) {
                 Host host = new Host(scheduler, etcd, name);
                 // Freeze at the most dangerous points, for longer than a health check or a lease is valid.
-                host.unit.beforeLastCheck(() -> maybeFreeze(host, MAX_CHECK_AGE, Duration.ofSeconds(25)));
+                host.unit.beforeTimerCheck(() -> maybeFreeze(host, MAX_CHECK_AGE, Duration.ofSeconds(25)));
                 host.unit.beforeStop(() -> {
                     checkStop(host);
                     maybeFreeze(host, Duration.ofSeconds(20), Duration.ofSeconds(80));
@@ -416,7 +416,7 @@ class AgentSimulationTest {
                     etcd.leases().stream().skip(random.nextInt(4)).findFirst().ifPresent(etcd::expire);
                 case 12 -> etcd.setLossRate(random.nextInt(3) * 0.1);
                 case 13 -> host.disk.failNextWrites(1 + random.nextInt(4));
-                case 14 -> host.assertRebootRollout();
+                case 14 -> host.reboot();
                 default -> {
                     if (random.nextBoolean()) {
                         host.unit.failNextCalls(1 + random.nextInt(3));
@@ -525,7 +525,7 @@ class AgentSimulationTest {
             for (String name : HOSTS) {
                 assertEquals(Phase.READY, etcd.node(name).phase(), name + " when " + host.name + " is rebooted");
             }
-            host.assertRebootRollout();
+            host.reboot();
         }
 
         private boolean isRolloutRunning() {
@@ -764,7 +764,7 @@ class AgentSimulationTest {
         });
     }
 
-    /** All hosts request the lock at once, as after unattended upgrades. */
+    /** All hosts request the lock concurrently, as after unattended upgrades. */
     @Test
     void rebootLock_concurrentRequests_areSerialized() {
         Scheduler.runMany(5, scheduler -> {

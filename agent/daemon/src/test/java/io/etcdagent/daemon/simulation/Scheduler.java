@@ -52,7 +52,7 @@ final class Scheduler {
             this.seed = seed;
         }
 
-        /** Never null, because the constructor requires a message. */
+        /** Overridden to be non-null. */
         @Override
         public String getMessage() {
             return Objects.requireNonNull(super.getMessage());

@@ -48,7 +48,7 @@ final class SimulatedAgent {
 
     static final Keys KEYS = new Keys("/etcd-agent");
 
-    /** Longer than the default, which is safe because every decision requests a health check of its own. */
+    /** Longer than the default, which is safe because every decision requests a fresh health check. */
     private static final Duration HEALTH_INTERVAL = Duration.ofSeconds(15);
 
     private static final Duration VERIFY_TIMEOUT = Duration.ofMinutes(5);
@@ -110,7 +110,7 @@ final class SimulatedAgent {
                 NO_DIRECTORY,
                 disk,
                 memberCache,
-                new OperationHistory(NO_DIRECTORY, new ClocksOnly(time)),
+                new OperationHistory(NO_DIRECTORY, new NoThreadsTime(time)),
                 new EndedRollouts(Optional.empty()));
         EventCounters counters = new EventCounters(time::nanos);
         cluster = new ClusterServices(config, host, state, () -> DataLoss.NONE, counters);
@@ -161,7 +161,7 @@ final class SimulatedAgent {
                         Optional.of(interval), files.directory(), new BackupFiles.Retention(1, interval)),
                 files,
                 new BackupHooks(Path.of("/nowhere/backup.d"), hooks, time),
-                nameOrId -> cluster.connectTo(""),
+                nameOrId -> cluster.connection(""),
                 cluster::latestView,
                 cluster::localNode,
                 cluster.coordinationClient(),
@@ -183,17 +183,17 @@ final class SimulatedAgent {
         return core.rollouts();
     }
 
-    /** For code that only writes files, which nobody reads here: its threads do nothing. */
-    private record ClocksOnly(Time clocks) implements Time {
+    /** A {@link Time} whose threads never run, which disables the background writes of the operation history. */
+    private record NoThreadsTime(Time delegate) implements Time {
 
         @Override
         public Instant now() {
-            return clocks.now();
+            return delegate.now();
         }
 
         @Override
         public long nanos() {
-            return clocks.nanos();
+            return delegate.nanos();
         }
 
         @Override
@@ -201,11 +201,11 @@ final class SimulatedAgent {
             return new Worker() {
                 @Override
                 public void interrupt() {
-                    // It does nothing.
+                    // There is no thread.
                 }
 
                 @Override
-                public boolean join(Duration atMost) {
+                public boolean join(Duration timeout) {
                     return true;
                 }
             };
@@ -216,11 +216,11 @@ final class SimulatedAgent {
             return new Signal() {
                 @Override
                 public void raise() {
-                    // Nobody waits for it.
+                    // There is no waiter.
                 }
 
                 @Override
-                public boolean await(Duration atMost) {
+                public boolean await(Duration timeout) {
                     return false;
                 }
             };

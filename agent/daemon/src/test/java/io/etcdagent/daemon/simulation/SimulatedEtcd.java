@@ -142,7 +142,7 @@ final class SimulatedEtcd {
     private final MemberList members;
     private final Map<Long, Lease> leases = new TreeMap<>();
     private final List<Alarm> alarms = new ArrayList<>();
-    private final Set<Set<String>> cutLinks = new HashSet<>();
+    private final Set<Set<String>> partitions = new HashSet<>();
     private final Map<SimulatedWatch, Node> watches = new LinkedHashMap<>();
     private Optional<Node> leader = Optional.empty();
     private long term = 1;
@@ -182,7 +182,8 @@ final class SimulatedEtcd {
     }
 
     Node node(String host) {
-        return Optional.ofNullable(nodes.get(host)).orElseThrow(() -> new IllegalArgumentException("no host " + host));
+        return Optional.ofNullable(nodes.get(host))
+                .orElseThrow(() -> new IllegalArgumentException("unknown host " + host));
     }
 
     URI endpoint(String host) {
@@ -242,7 +243,7 @@ final class SimulatedEtcd {
     void partition(String first, String second) {
         if (!first.equals(second)) {
             scheduler.record("partition " + first + " from " + second);
-            cutLinks.add(Set.of(first, second));
+            partitions.add(Set.of(first, second));
             scheduleConvergence();
         }
     }
@@ -254,7 +255,7 @@ final class SimulatedEtcd {
 
     void healPartitions() {
         scheduler.record("heal all partitions");
-        cutLinks.clear();
+        partitions.clear();
         scheduleConvergence();
     }
 
@@ -365,7 +366,7 @@ final class SimulatedEtcd {
     }
 
     boolean isConnected(String first, String second) {
-        return cutLinks.isEmpty() || first.equals(second) || !cutLinks.contains(Set.of(first, second));
+        return partitions.isEmpty() || first.equals(second) || !partitions.contains(Set.of(first, second));
     }
 
     /** Appends an entry to the log and replicates it immediately. */

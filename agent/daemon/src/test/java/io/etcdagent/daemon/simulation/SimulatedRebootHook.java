@@ -11,16 +11,16 @@ import java.util.function.BooleanSupplier;
 final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
 
     private final Scheduler scheduler;
-    private final BooleanSupplier etcdIsStopped;
+    private final BooleanSupplier etcdStopped;
     private final Runnable reboot;
     private int boot = 1;
 
     /** The boot in which the hook was started, or 0 if it has been stopped. */
     private int startedInBoot;
 
-    SimulatedRebootHook(Scheduler scheduler, BooleanSupplier etcdIsStopped, Runnable reboot) {
+    SimulatedRebootHook(Scheduler scheduler, BooleanSupplier etcdStopped, Runnable reboot) {
         this.scheduler = scheduler;
-        this.etcdIsStopped = etcdIsStopped;
+        this.etcdStopped = etcdStopped;
         this.reboot = reboot;
     }
 
@@ -45,7 +45,7 @@ final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
         scheduler.newProcess("systemd").start("reboot", () -> {
             scheduler.sleep(scheduler.randomDuration(Duration.ofMillis(100), Duration.ofSeconds(10)), "reboot delay");
             if (boot == requestedInBoot) {
-                if (!etcdIsStopped.getAsBoolean()) {
+                if (!etcdStopped.getAsBoolean()) {
                     // The disruption record may already have been removed.
                     throw new IllegalStateException("etcd was started while a reboot was pending");
                 }

@@ -131,7 +131,7 @@ final class SimulatedTime implements Time {
         @Override
         public boolean await(Duration timeout) throws InterruptedException {
             if (waiter != null) {
-                throw new IllegalStateException("two threads wait for one signal, and only one would be woken");
+                throw new IllegalStateException("a signal supports only one waiting thread");
             }
             waiter = Thread.currentThread();
             try {

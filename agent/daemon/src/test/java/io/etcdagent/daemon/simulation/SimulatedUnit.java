@@ -23,7 +23,7 @@ final class SimulatedUnit extends FakeUnit {
     private final Node node;
     private final SimulatedRescueTimer timer = new SimulatedRescueTimer();
     private Runnable beforeStop = () -> {};
-    private Runnable beforeLastCheck = () -> {};
+    private Runnable beforeTimerCheck = () -> {};
 
     /** Whether an agent is inside {@link #stop}, so that the stop can take effect at any moment. */
     private boolean aboutToStop;
@@ -69,8 +69,8 @@ final class SimulatedUnit extends FakeUnit {
     }
 
     /** Sets an action that runs when the agent verifies the rescue timer, between its recheck and the stop. */
-    void beforeLastCheck(Runnable action) {
-        beforeLastCheck = action;
+    void beforeTimerCheck(Runnable action) {
+        beforeTimerCheck = action;
     }
 
     /** Kills etcd. systemd restarts it after the delay, unless the unit has been stopped by then. */
@@ -282,7 +282,7 @@ final class SimulatedUnit extends FakeUnit {
 
         @Override
         public void requireArmed() throws UnitException {
-            beforeLastCheck.run();
+            beforeTimerCheck.run();
             systemctl("is-active etcd-agent-rescue.timer");
             if (!armed) {
                 throw new UnitException("the rescue timer is not armed");

@@ -373,9 +373,8 @@ public final class ClusterFixture {
     }
 
     public HealthObservation observation() {
-        Optional<UnitException> unitFailure = unit.isPresent()
-                ? Optional.empty()
-                : Optional.of(new UnitException("systemctl did not answer within 5 s"));
+        Optional<UnitException> unitFailure =
+                unit.isPresent() ? Optional.empty() : Optional.of(new UnitException("systemctl timed out after 5 s"));
         return new HealthObservation(cluster(), unit, unitFailure, Instant.EPOCH);
     }
 

@@ -29,7 +29,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     private static final Duration PENDING_STOP_TIMEOUT = Duration.ofSeconds(30);
 
     /** Written to the log before each start, to separate the invocations. */
-    private static final String START_MARKER = "etcd-agent: starts etcd";
+    private static final String START_MARKER = "etcd-agent: starting etcd";
 
     private final Path binary;
     private final Map<String, String> environment;
@@ -252,8 +252,7 @@ public final class ChildProcessUnit implements EtcdUnit {
 
         @Override
         public String description() {
-            return "no rescue timer without systemd: if this agent dies while etcd is down, etcd stays down until the"
-                    + " agent runs again";
+            return "no rescue timer is available without systemd";
         }
     }
 }
