@@ -40,5 +40,24 @@
       <type>test-jar</type>
       <scope>test</scope>
     </dependency>
+    <!-- The golden files are recorded from real agents. -->
+    <dependency>
+      <groupId>io.etcdagent</groupId>
+      <artifactId>etcd-agent-testkit</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.etcdagent</groupId>
+      <artifactId>etcd-agent-daemon</artifactId>
+      <version>${project.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.etcdagent</groupId>
+      <artifactId>etcd-agent-daemon</artifactId>
+      <version>${project.version}</version>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 </project>

@@ -3,7 +3,7 @@
 # Sections of the help output are separated by empty lines.
 BEGIN { RS = ""; FS = OFS = "\n" }
 
-/^Usage: [^ ]* \[OPTIONS\] COMMAND/ || /^For options shared/ || /^Commands / { next }
+/^Usage: [^ ]* \[OPTIONS\] COMMAND/ || /^For global options/ || /^Commands / { next }
 
 # The usage line, summary and description.
 /^Usage: / {

@@ -3,8 +3,8 @@ package io.etcdagent.ctl;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
-import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -13,10 +13,10 @@ import picocli.CommandLine.Option;
 @Command(
         name = "accept-rollback",
         description = {
-            "Accept a restore that was made without the agent",
-            "After a snapshot or a disk image was restored, the agents report lost writes, rolled-back members or another"
-                    + " cluster, and restart nothing. Run this once, on the host of any restored member, to continue with"
-                    + " the present data. It compares the members' data, which may need a longer --timeout, and aborts an"
+            "Accept a restore that was done without the agent",
+            "After a snapshot or a disk image is restored, the agents report lost writes, rolled-back members or a"
+                    + " cluster ID mismatch, and refuse all restarts. Run this once on any restored member to continue with"
+                    + " the restored data. The command compares the members' data, which may need a longer --timeout, and aborts any"
                     + " active rollout. It is refused while two clusters are live."
         },
         footer = {"  etcd-agentctl accept-rollback --reason 'restored the nightly snapshot'"})
@@ -27,9 +27,8 @@ final class AcceptRollbackCommand implements Subcommand {
 
     @Option(
             names = "--force",
-            description =
-                    "Confirm what the agent cannot determine: that unreachable members of the previous cluster are"
-                            + " down, or that data which cannot be compared is the same")
+            description = "Assert what the agent cannot verify: that unreachable members of the previous cluster are"
+                    + " down, and that data it cannot compare is identical")
     private boolean force;
 
     @Override
@@ -39,18 +38,19 @@ final class AcceptRollbackCommand implements Subcommand {
     }
 
     private static List<String> lines(AcceptedRollback result) {
-        List<String> lines = new ArrayList<>();
-        lines.add(Color.GREEN.apply("accepted cluster " + result.clusterId() + " at revision " + result.revision())
-                + "; the other agents follow within seconds");
+        Notice notice = Notice.of("Accepted cluster " + result.clusterId() + " at revision " + result.revision() + ".")
+                .withDetail("The other agents will accept it within seconds.");
         if (result.abortedRollout() != null) {
-            lines.add("aborted rollout " + result.abortedRollout());
+            notice = notice.withDetail("Rollout " + result.abortedRollout() + " was aborted.");
         }
         for (String member : result.excluded()) {
-            lines.add(member + " did not respond and may have other data; do not start it, but run on its host:"
-                    + " etcd-agentctl recover --override data-unusable --reason 'the cluster was restored'");
+            notice = notice.withDetail(member + " is unreachable and may have different data. Do not start it.")
+                    .withNext(
+                            "On " + member + ", run",
+                            "etcd-agentctl recover --override data-unusable --reason 'the cluster was restored'");
         }
-        lines.add(
-                "restart clients that remember revisions, unless the restore used --bump-revision and --mark-compacted");
-        return lines;
+        notice = notice.withDetail(
+                "Restart clients that cache revisions, unless the restore used --bump-revision and --mark-compacted.");
+        return NoticeLayout.format(notice, Color.GREEN);
     }
 }

@@ -2,6 +2,8 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.CommandException.usage;
 
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentAddress;
 import io.etcdagent.protocol.client.TlsTransport;
 import io.etcdagent.protocol.client.Transport;
@@ -15,89 +17,81 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ScopeType;
 
-/** The options that say which agent to ask: by default the one on this host. */
+/** The options that select the agent. The default is the local agent. */
 final class AgentOptions {
 
     @Option(
             names = "--socket",
             scope = ScopeType.INHERIT,
             paramLabel = "PATH",
-            description = "Socket of the agent on this host")
+            description = "Socket of the local agent")
     private @Nullable Path socket;
 
     @Option(
             names = "--host",
             scope = ScopeType.INHERIT,
             paramLabel = "HOST[:PORT]",
-            description = "Use the agent on another host (default port: 2390)")
+            description = "Connect to a remote agent (default port: 2390)")
     private @Nullable String host;
 
     @Option(
             names = "--cert",
             scope = ScopeType.INHERIT,
             paramLabel = "FILE",
-            description = "With --host: your client certificate")
+            description = "With --host: client certificate")
     private @Nullable Path cert;
 
     @Option(
             names = "--key",
             scope = ScopeType.INHERIT,
             paramLabel = "FILE",
-            description = "With --host: the private key of --cert")
+            description = "With --host: client private key")
     private @Nullable Path key;
 
     @Option(
             names = "--cacert",
             scope = ScopeType.INHERIT,
             paramLabel = "FILE",
-            description = "With --host: the CA of the agent's certificate")
+            description = "With --host: CA that signed the agent's certificate")
     private @Nullable Path cacert;
 
-    /**
-     * Returns how to connect to that agent. Does not connect yet.
-     *
-     * @param defaultSocket the socket of this host's agent, unless an option names another one
-     */
+    /** Returns the transport to the selected agent, without connecting. */
     Transport transport(Path defaultSocket) throws CommandException {
         if (host == null && cert == null && key == null && cacert == null) {
             return new UnixSocketTransport(socket == null ? defaultSocket : socket);
         }
         if (host == null || cert == null || key == null || cacert == null || socket != null) {
-            throw usage("for the agent on another host, use --host, --cert, --key and --cacert together, without"
-                    + " --socket");
+            throw usage("To reach a remote agent, use --host, --cert, --key and --cacert together, without --socket.");
         }
         try {
             Transport transport = new TlsTransport(AgentAddress.parse(host), cert, key, cacert);
             requireNotWorldReadable(key);
             return transport;
         } catch (TlsFilesException | IllegalArgumentException e) {
-            throw usage(String.valueOf(e.getMessage()));
+            throw new CommandException(ExitCode.USAGE, Notice.of(String.valueOf(e.getMessage())), e);
         }
     }
 
     /**
-     * Refuses {@code --host} for a command that reads files of this machine, which would be those of the wrong host.
+     * Rejects {@code --host} for commands that read local files, whose output could be mistaken for the remote host's.
      */
     void requireLocalHost() throws CommandException {
         if (host != null) {
-            throw usage("this command reads files on this machine and cannot be used with --host; run it on that"
-                    + " machine, or copy the files from there");
+            throw usage(
+                    "This command reads local files and does not support --host. Run it on that host, or copy the files.");
         }
     }
 
-    /**
-     * Refuses a private key that every user of this host can read, because then all of them can do what its owner may.
-     */
     private static void requireNotWorldReadable(Path key) throws CommandException {
         try {
             if (Files.getPosixFilePermissions(key).contains(PosixFilePermission.OTHERS_READ)) {
-                throw usage("every user on this host can read the private key " + key + "; protect it first: chmod o= "
-                        + key);
+                throw new CommandException(
+                        ExitCode.USAGE,
+                        Notice.of("The private key " + key + " is world-readable.")
+                                .withNext("To protect it", "chmod o= " + ShellWords.quote(key.toString())));
             }
-        } catch (IOException | UnsupportedOperationException e) {
-            // The key was read just now, so the file system does not know these permissions, and there is nothing to
-            // refuse.
-            return;
+        } catch (IOException | UnsupportedOperationException ignored) {
+            // The key was just read, so its file system must lack POSIX permissions.
         }
     }
 }

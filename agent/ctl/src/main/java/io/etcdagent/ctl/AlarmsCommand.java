@@ -37,16 +37,16 @@ class AlarmsCommand implements Subcommand {
 
     private static List<String> lines(AlarmsView view) {
         if (view.alarms().isEmpty()) {
-            return List.of("no active alarms");
+            return List.of("No active alarms.");
         }
         List<String> lines = new ArrayList<>();
         for (AlarmView alarm : view.alarms()) {
             lines.add(Color.RED.apply(alarm.alarm()) + " on "
                     + (alarm.memberName().isEmpty()
-                            ? alarm.memberId() + ", which is not a member"
+                            ? alarm.memberId() + " (not a member)"
                             : member(alarm.memberName(), alarm.memberId())));
             lines.add("  " + alarm.description());
-            lines.add("  next: " + alarm.remedy());
+            lines.add("  " + alarm.remedy());
         }
         return lines;
     }
@@ -58,10 +58,9 @@ class AlarmsCommand implements Subcommand {
             name = "clear",
             description = {
                 "Free space and clear a NOSPACE alarm",
-                "Compacts the key history, defragments the members one at a time, and clears the alarm. Current values"
-                        + " are kept; older revisions are lost. Run this command on one node only; it handles all"
-                        + " members. If the agent stops before the work is done, run the command again.",
-                "Refuses while another alarm is active, a member is unhealthy, or the restart lock is in use."
+                "Compacts the keyspace, defragments the members one at a time, and disarms the alarm. Current values"
+                        + " are kept, but older revisions are lost. Run this on one node only. If the agent is restarted before it finishes, run the command again.",
+                "Refused while another alarm is active, a member is unhealthy, or the restart lock is held."
             },
             footer = {
                 "  etcd-agentctl alarms clear --dry-run",
@@ -69,7 +68,7 @@ class AlarmsCommand implements Subcommand {
             })
     static final class ClearCommand implements Subcommand {
 
-        @Option(names = "--dry-run", description = "Show the plan but change nothing")
+        @Option(names = "--dry-run", description = "Show the plan without changing anything")
         private boolean dryRun;
 
         @Option(
@@ -80,7 +79,7 @@ class AlarmsCommand implements Subcommand {
         @Option(
                 names = "--keep-revisions",
                 paramLabel = "N",
-                description = "How many old revisions to keep (default: 0)")
+                description = "Number of old revisions to keep (default: 0)")
         private @Nullable Long keepRevisions;
 
         @Mixin
@@ -93,13 +92,12 @@ class AlarmsCommand implements Subcommand {
                     .withReason(reason.text())
                     .withDryRun(dryRun)
                     .withKeepRevisions(keepRevisions);
+            OperationRunner runner = new OperationRunner(ctl);
             return dryRun || yes
-                    ? OperationCommands.runOperation(ctl, request)
-                    : OperationCommands.runIfConfirmed(
-                            ctl,
+                    ? runner.run(request)
+                    : runner.runIfConfirmed(
                             request,
-                            plan ->
-                                    "Delete old versions of keys, and defragment every member? Current values are kept");
+                            plan -> "Current values are kept. Discard old revisions and defragment all members?");
         }
     }
 }

@@ -17,7 +17,7 @@ import picocli.CommandLine.Command;
 final class AuthCommands {
 
     private static final String ROOT_ROLE_NOTE =
-            "If authentication is on, the agent's own etcd user needs the root role for this.";
+            "If authentication is enabled, the agent's etcd user needs the root role.";
 
     private AuthCommands() {}
 
@@ -34,11 +34,11 @@ final class AuthCommands {
 
         private static List<String> lines(UsersView view) {
             if (view.users().isEmpty()) {
-                return List.of("no users");
+                return List.of("No users.");
             }
             Table table = new Table("USER", "ROLES");
             for (UserView user : view.users()) {
-                table.row(user.name(), String.join(" ", user.roles()));
+                table.addRow(user.name(), String.join(" ", user.roles()));
             }
             return table.lines();
         }
@@ -57,15 +57,15 @@ final class AuthCommands {
 
         private static List<String> lines(RolesView view) {
             if (view.roles().isEmpty()) {
-                return List.of("no roles");
+                return List.of("No roles.");
             }
             Table table = new Table("ROLE", "ACCESS", "KEYS");
             for (RoleView role : view.roles()) {
                 if (role.permissions().isEmpty()) {
-                    table.row(role.name(), "-");
+                    table.addRow(role.name(), "-");
                 }
                 for (PermissionView permission : role.permissions()) {
-                    table.row(role.name(), permission.access(), formatKeyRange(permission));
+                    table.addRow(role.name(), permission.access(), formatKeyRange(permission));
                 }
             }
             return table.lines();
@@ -79,12 +79,12 @@ final class AuthCommands {
                 return startKey;
             }
             if (end.length == 1 && end[0] == 0) {
-                return Arrays.equals(from, end) ? "all keys" : "from " + startKey + " on";
+                return Arrays.equals(from, end) ? "all keys" : ">= " + startKey;
             }
-            return isPrefix(from, end) ? startKey + "*" : "from " + startKey + " up to " + KeyFormat.text(end);
+            return isPrefix(from, end) ? startKey + "*" : "[" + startKey + ", " + KeyFormat.text(end) + ")";
         }
 
-        /** Whether the range has exactly the keys that begin with {@code from}. */
+        /** Returns whether the range covers exactly the keys with the prefix {@code from}. */
         private static boolean isPrefix(byte[] from, byte[] end) {
             int last = end.length - 1;
             return from.length == end.length

@@ -10,6 +10,7 @@ import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
@@ -24,9 +25,9 @@ import picocli.CommandLine.Command;
         name = "backup",
         synopsisSubcommandLabel = "[list|now|verify]",
         description = {
-            "List, make or verify the backups of this node",
-            "If ETCD_AGENT_BACKUP_INTERVAL is set, one of the nodes makes a backup per interval; see BACKUPS in"
-                    + " etcd-agent(8). To restore a backup, see etcd-agentctl rebuild."
+            "List, create or verify this node's backups",
+            "If ETCD_AGENT_BACKUP_INTERVAL is set, one node creates a backup per interval (see BACKUPS in"
+                    + " etcd-agent(8)). To restore a backup, use etcd-agentctl rebuild."
         },
         footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
 class BackupCommand implements Subcommand {
@@ -49,51 +50,51 @@ class BackupCommand implements Subcommand {
         List<String> lines = new ArrayList<>();
         Long interval = view.intervalSeconds();
         if (interval == null) {
-            lines.add("no regular backups are made; to change that, set ETCD_AGENT_BACKUP_INTERVAL");
+            lines.add("No backups are scheduled. To schedule them, set ETCD_AGENT_BACKUP_INTERVAL.");
         } else {
-            lines.add(newest(view.latest()) + "; a new one is made every " + duration(Duration.ofSeconds(interval)));
+            lines.add(describeLatest(view.latest()));
+            lines.add("Backup interval: " + duration(Duration.ofSeconds(interval)));
         }
         if (view.backups().isEmpty()) {
-            lines.add("no backups on this node, in " + view.directory());
+            lines.add("No backups in " + view.directory() + " on this node.");
         } else {
-            lines.add("on this node, in " + view.directory() + ":");
+            lines.add("Backups in " + view.directory() + " on this node:");
             Table table = new Table("FILE", "STARTED", "REVISION", "SIZE", "");
             for (BackupView backup : view.backups()) {
-                table.row(
+                table.addRow(
                         backup.file(),
                         backup.startedAt(),
                         backup.revision(),
                         FileSize.format(backup.bytes()),
-                        backup.corrupt() ? "damaged, do not restore it" : "");
+                        backup.corrupt() ? "corrupt, do not restore" : "");
             }
             lines.addAll(table.lines());
         }
         String lastError = view.error();
         if (lastError != null) {
-            lines.add(Color.YELLOW.apply("warning: ") + lastError);
+            lines.add(Color.YELLOW.apply("Warning: ") + lastError);
         }
         return lines;
     }
 
-    private static String newest(@Nullable LatestBackup describeLatest) {
-        return describeLatest == null
-                ? Color.YELLOW.apply("no backup of the cluster is known")
-                : "newest backup of the cluster: " + describeLatest.file() + " on " + describeLatest.host() + ", "
-                        + duration(Duration.ofSeconds(describeLatest.ageSeconds())) + " old";
+    private static String describeLatest(@Nullable LatestBackup latest) {
+        return latest == null
+                ? Color.YELLOW.apply("No backup of the cluster has been recorded.")
+                : "Latest backup of the cluster: " + latest.file() + " on " + latest.host() + ", "
+                        + duration(Duration.ofSeconds(latest.ageSeconds())) + " old";
     }
 
     @Command(
             name = "list",
-            description = "List this node's backups and the cluster's newest one",
+            description = "List this node's backups and the cluster's latest backup",
             footer = "  etcd-agentctl backup list")
     static final class ListCommand extends BackupCommand {}
 
     @Command(
             name = "now",
             description = {
-                "Make a backup of this node's member now",
-                "Works without quorum. The agent verifies the backup and keeps it with the others. Ctrl-C does not stop"
-                        + " it."
+                "Back up the local member now",
+                "Works without quorum. The agent verifies the backup and stores it in its backup directory. Ctrl-C does not stop the backup."
             },
             footer = "  etcd-agentctl backup now")
     static final class NowCommand implements Subcommand {
@@ -107,9 +108,9 @@ class BackupCommand implements Subcommand {
     @Command(
             name = "verify",
             description = {
-                "Check this node's backups for damage, and rename damaged ones",
-                "The exit status is 1 if a backup is damaged. If it is the newest one of the cluster, the next regular"
-                        + " one is made at once. To check the backups of another node, use --host."
+                "Verify this node's backups, and rename corrupt ones",
+                "The exit status is 1 if a backup is corrupt. If that is the cluster's latest backup, the next scheduled"
+                        + " backup starts immediately. To verify the backups of another node, use --host."
             },
             footer = "  etcd-agentctl backup verify")
     static final class VerifyCommand implements Subcommand {
@@ -120,7 +121,7 @@ class BackupCommand implements Subcommand {
         }
     }
 
-    /** Starts a task and waits for its end, which takes minutes for a large database. */
+    /** Starts a backup task and waits until it finishes, which can take minutes for a large database. */
     private static ExitCode runTask(EtcdAgentCtl ctl, BackupRequest request)
             throws AgentException, CommandException, InterruptedException {
         BackupTask started = requireTask(ctl.request(agent -> agent.startBackup(request)));
@@ -133,8 +134,12 @@ class BackupCommand implements Subcommand {
             }
         }
         boolean succeeded = task.state() == OperationState.SUCCEEDED;
-        String outcome = succeeded ? Color.GREEN.apply("succeeded") : Color.RED.apply("failed");
-        ctl.print(task, result -> List.of(outcome + ": " + result.message()));
+        String outcome =
+                (request.verify() ? "Verification " : "Backup ") + task.state().wireName() + ".";
+        ctl.print(
+                task,
+                result -> NoticeLayout.format(
+                        Notice.of(outcome).withDetail(result.message()), succeeded ? Color.GREEN : Color.RED));
         return succeeded ? ExitCode.OK : ExitCode.FAILED;
     }
 
@@ -149,6 +154,7 @@ class BackupCommand implements Subcommand {
     private static CommandException agentRestarted() {
         return new CommandException(
                 ExitCode.FAILED,
-                "the agent was restarted, and the result is not known; to see the backups: etcd-agentctl backup list");
+                Notice.of("Result unknown: the agent was restarted.")
+                        .withNext("To list the backups", "etcd-agentctl backup list"));
     }
 }

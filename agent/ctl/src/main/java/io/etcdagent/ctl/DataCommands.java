@@ -4,6 +4,7 @@ import static io.etcdagent.ctl.CommandException.usage;
 import static io.etcdagent.ctl.EtcdAgentCtl.IDLE_TIMEOUT;
 
 import io.etcdagent.ctl.terminal.KeyFormat;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataQuery;
 import java.util.Locale;
@@ -14,7 +15,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The commands that read the data in etcd through an agent. {@link DbCommand} has the same commands for a file. */
+/** The commands that read the keyspace through an agent. {@link DbCommand} offers the same commands for a file. */
 final class DataCommands {
 
     private DataCommands() {}
@@ -23,7 +24,7 @@ final class DataCommands {
             name = "keys",
             description = {
                 "List keys with their revisions, leases and sizes",
-                "Non-text bytes are printed as \\xNN and \\ as \\\\; use the same escapes in PREFIX."
+                "Unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in PREFIX."
             },
             footer = {"  etcd-agentctl keys /registry/pods/", "  etcd-agentctl keys --consistency=s --keys-only"})
     static final class KeysCommand implements Subcommand {
@@ -31,7 +32,7 @@ final class DataCommands {
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
 
-        @Option(names = "--keys-only", description = "Do not read the values, so their sizes are not shown")
+        @Option(names = "--keys-only", description = "Do not read values (their sizes are not shown)")
         private boolean keysOnly;
 
         @Mixin
@@ -54,9 +55,9 @@ final class DataCommands {
             name = "get",
             description = {
                 "Show a key and its value",
-                "For a Kubernetes object, its kind and name are shown too. The exit status is 1 if the key does not"
+                "Also shows the kind and name of a Kubernetes object. The exit status is 1 if the key does not"
                         + " exist.",
-                "Non-text bytes are printed as \\xNN and \\ as \\\\; use the same escapes in KEY."
+                "Unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in KEY."
             },
             footer = {"  etcd-agentctl get /registry/namespaces/default", "  etcd-agentctl get /blob --raw > blob"})
     static final class GetCommand implements Subcommand {
@@ -79,7 +80,7 @@ final class DataCommands {
             byte[] name = key.bytes();
             DataQuery query = consistency.applyTo(revision.applyTo(DataQuery.all()));
             KeySource source = KeySource.fromAgent(ctl.agent().key(name, query, IDLE_TIMEOUT));
-            return new KeyPrinter(ctl).key(source, name, "", value);
+            return new KeyPrinter(ctl).key(source, name, OptionalLong.empty(), value);
         }
     }
 
@@ -87,7 +88,7 @@ final class DataCommands {
             name = "tables",
             description = {
                 "Show which key prefixes take the most space",
-                "Keys are grouped by prefix, like files in directories, the largest groups first.",
+                "Keys are grouped by prefix, largest group first.",
                 "Old revisions are not counted. In etcd-agentctl members, IN USE includes them, and DB SIZE also"
                         + " includes unused space. To free both, run etcdctl compact, then etcd-agentctl defragment."
             },
@@ -155,18 +156,22 @@ final class DataCommands {
 
         byte[] bytes() throws CommandException {
             if (key.isEmpty()) {
-                throw usage("KEY must not be empty");
+                throw usage("KEY must not be empty.");
             }
             return parseKey(key);
         }
     }
 
-    /** Returns the bytes of a key or prefix that was typed. Bytes that are not text are typed as they are printed. */
+    /** Parses a key or prefix argument, which may contain the escapes of {@link KeyFormat}. */
     static byte[] parseKey(String text) throws CommandException {
         try {
             return KeyFormat.bytes(text);
         } catch (IllegalArgumentException e) {
-            throw usage(text + ": " + e.getMessage() + "; write a backslash as \\\\ and a byte as \\xNN");
+            throw new CommandException(
+                    ExitCode.USAGE,
+                    Notice.of(
+                            "Invalid escape sequence in " + text + ". Write a backslash as \\\\ and a byte as \\xNN."),
+                    e);
         }
     }
 
@@ -178,12 +183,12 @@ final class DataCommands {
                 names = "--depth",
                 paramLabel = "N",
                 defaultValue = "2",
-                description = "How many levels of prefixes to show (default: 2)")
+                description = "Number of prefix levels to show (default: 2)")
         private int depth = 2;
 
         int levels() throws CommandException {
             if (depth < 0 || depth > MAX_DEPTH) {
-                throw usage("--depth must be from 0 to " + MAX_DEPTH);
+                throw usage("--depth must be between 0 and " + MAX_DEPTH + ".");
             }
             return depth;
         }
@@ -194,13 +199,13 @@ final class DataCommands {
         @Option(
                 names = "--rev",
                 paramLabel = "REVISION",
-                description = "Read as of this revision, unless it has been compacted (default: newest)")
+                description = "Read at this revision, unless it has been compacted (default: latest)")
         private @Nullable Long revision;
 
-        /** Empty for the newest revision. */
+        /** Returns the requested revision, or empty for the latest. */
         OptionalLong requested() throws CommandException {
             if (revision != null && revision < 1) {
-                throw usage("--rev must be 1 or more");
+                throw usage("--rev must be at least 1.");
             }
             return revision == null ? OptionalLong.empty() : OptionalLong.of(revision);
         }
@@ -211,13 +216,13 @@ final class DataCommands {
         }
     }
 
-    /** The consistency of a read, with the letters of {@code etcdctl --consistency}. */
+    /** The read consistency, with the same values as {@code etcdctl --consistency}. */
     static final class ConsistencyOption {
 
         enum ConsistencyLevel {
-            /** Linearizable: what the quorum has agreed on. */
+            /** Linearizable: confirmed by a quorum. */
             L,
-            /** Serializable: what one member has. */
+            /** Serializable: served from the local member's data. */
             S;
 
             @Override
@@ -238,21 +243,21 @@ final class DataCommands {
         }
     }
 
-    /** How to show a value, and how much of it. */
+    /** The options that control how a value is printed. */
     static final class ValueOptions {
 
-        @Option(names = "--full", description = "Show the whole value, not only the first 512 bytes")
+        @Option(names = "--full", description = "Show the entire value, not just the first 512 bytes")
         boolean full;
 
-        @Option(names = "--raw", description = "Print only the value, unchanged; refused on a terminal")
+        @Option(names = "--raw", description = "Print only the raw value (not allowed on a terminal)")
         boolean raw;
 
         void validate(EtcdAgentCtl ctl) throws CommandException {
             if (raw && ctl.isJson()) {
-                throw usage("--raw cannot be used with -o json, which prints base64");
+                throw usage("--raw cannot be used with -o json, which prints base64.");
             }
             if (raw && ctl.terminal().tty()) {
-                throw usage("--raw does not print to a terminal; redirect it to a file or a program");
+                throw usage("--raw does not print to a terminal. Redirect the output to a file or a pipe.");
             }
         }
     }

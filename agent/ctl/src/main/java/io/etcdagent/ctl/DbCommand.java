@@ -21,7 +21,9 @@ import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.TableView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -50,10 +52,9 @@ import picocli.CommandLine.ScopeType;
         scope = ScopeType.INHERIT,
         description = {
             "Read or check a database file without etcd",
-            "FILE is member/snap/db in etcd's data directory, a copy of it, or a snapshot. The file is never changed."
-                    + " If it is damaged, the readable part is shown and the exit status is 1.",
-            "You can read the file while etcd is running, but the last tenth of a second may be missing. If etcd writes"
-                    + " too fast for that, read a snapshot instead."
+            "FILE is member/snap/db in etcd's data directory, a copy of it, or a snapshot. The file is never modified."
+                    + " If it is corrupt, the readable part is shown and the exit status is 1.",
+            "The file can be read while etcd is running, but writes from the last 100 ms may be missing. Under a heavy write load, read a snapshot instead."
         },
         footer = {
             "  etcd-agentctl db check --file /var/lib/etcd/member/snap/db",
@@ -61,20 +62,19 @@ import picocli.CommandLine.ScopeType;
         })
 final class DbCommand {
 
-    /** How much memory prefixes may take before the smallest are combined. It is enough for tens of thousands. */
+    /** The memory limit above which the smallest prefixes are merged. Sufficient for tens of thousands of prefixes. */
     private static final long MAX_PREFIX_MEMORY_BYTES = 4 << 20;
 
-    /** How many keys to name whose old revisions take the most space. */
     private static final int MAX_KEYS_SHOWN = 3;
 
-    private static final String NOT_RECORDED = "not in this file";
+    private static final String NOT_RECORDED = "not recorded";
 
     @Option(
             names = "--file",
             required = true,
             scope = ScopeType.INHERIT,
             paramLabel = "FILE",
-            description = "The database file; required")
+            description = "Database file (required)")
     private Path file = Path.of("");
 
     static CommandLine commandLine() {
@@ -109,8 +109,8 @@ final class DbCommand {
             byte[] prefixBytes = prefix.bytes();
             OptionalLong requestedRevision = revision.requested();
             PrefixSizes sizes = new PrefixSizes(prefixBytes, depth.levels(), MAX_PREFIX_MEMORY_BYTES);
-            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (read, corruptions) -> {
-                for (MvccStore.Key key : read.keys()) {
+            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (result, corruptions) -> {
+                for (MvccStore.Key key : result.keys()) {
                     if (!key.deleted()) {
                         sizes.add(key.name(), (long) key.name().length + key.valueSize(), key.modRevision());
                     }
@@ -118,36 +118,39 @@ final class DbCommand {
                 List<PrefixSizes.Size> tables = sizes.finish();
                 ExitCode code = new KeyPrinter(ctl)
                         .tables(
-                                toKeySource(read.revision(), tables.stream().map(DbCommand::table), corruptions),
+                                toKeySource(result.revision(), tables.stream().map(DbCommand::table), corruptions),
                                 prefixBytes);
                 if (!ctl.isJson()) {
-                    describeOldRevisions(read, tables.get(0).bytes()).forEach(ctl.terminal()::printError);
+                    describeOldRevisions(result, tables.get(0).bytes()).forEach(ctl.terminal()::printError);
                 }
                 return code;
             });
         }
 
         /**
-         * Explains a file that is large although it has little data: old revisions take more space than the present
-         * values. Names the keys with the most; empty if this is not the case.
+         * Returns a hint that names the keys with the largest history, if old revisions take more space than current
+         * values.
          */
-        private static List<String> describeOldRevisions(MvccStore.Keys read, long currentBytes) {
+        private static List<String> describeOldRevisions(MvccStore.Keys result, long currentBytes) {
             long bytes =
-                    read.keys().stream().mapToLong(MvccStore.Key::olderBytes).sum();
+                    result.keys().stream().mapToLong(MvccStore.Key::olderBytes).sum();
             if (bytes <= currentBytes) {
                 return List.of();
             }
-            String largestKeys = read.keys().stream()
+            String largestKeys = result.keys().stream()
                     .sorted(Comparator.comparingLong(MvccStore.Key::olderBytes).reversed())
                     .limit(MAX_KEYS_SHOWN)
                     .filter(key -> key.olderBytes() > 0)
                     .map(key -> KeyFormat.text(key.name()) + " (" + FileSize.format(key.olderBytes()) + ")")
                     .collect(Collectors.joining(", "));
-            return List.of(
-                    "old revisions of these keys take another " + FileSize.format(bytes) + ", most of it: "
-                            + largestKeys,
-                    "  to free it: etcdctl compact " + read.revision()
-                            + " (or less, if clients still read older ones), then etcd-agentctl defragment --cluster");
+            return NoticeLayout.format(
+                    Notice.of("Old revisions take an additional " + FileSize.format(bytes) + ". Largest: "
+                                    + largestKeys)
+                            .withNext(
+                                    "To discard them (use a lower revision if clients still need them)",
+                                    "etcdctl compact " + result.revision())
+                            .withNext("To reclaim the space afterwards", "etcd-agentctl defragment --cluster"),
+                    Color.PLAIN);
         }
     }
 
@@ -167,17 +170,17 @@ final class DbCommand {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             byte[] prefixBytes = prefix.bytes();
             OptionalLong requestedRevision = revision.requested();
-            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (read, corruptions) -> {
+            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (result, corruptions) -> {
                 Stream<InspectLine> keys =
-                        read.keys().stream().filter(key -> !key.deleted()).map(DbCommand::key);
-                return new KeyPrinter(ctl).keys(toKeySource(read.revision(), keys, corruptions), prefixBytes);
+                        result.keys().stream().filter(key -> !key.deleted()).map(DbCommand::key);
+                return new KeyPrinter(ctl).keys(toKeySource(result.revision(), keys, corruptions), prefixBytes);
             });
         }
     }
 
     @Command(
             name = "get",
-            description = "Show a key and its value, or all changes to it",
+            description = "Show a key and its value, or its history",
             footer = "  etcd-agentctl db get /registry/namespaces/default --history --file etcd.db")
     final class DbGetCommand implements Subcommand {
 
@@ -198,18 +201,19 @@ final class DbCommand {
             value.validate(ctl);
             byte[] name = key.bytes();
             OptionalLong requestedRevision = revision.requested();
-            return read(ctl, store -> store.history(requestedRevision, name, history), (read, corruptions) -> {
-                List<Change> changes = read.changes();
+            return read(ctl, store -> store.history(requestedRevision, name, history), (result, corruptions) -> {
+                List<Change> changes = result.changes();
                 Stream<InspectLine> lines = history
                         ? changes.stream().map(change -> InspectLine.of(toEventView(change)))
                         : changes.stream()
                                 .filter(change -> !change.deleted())
                                 .map(change -> InspectLine.of(view(change)));
-                String otherwise = changes.isEmpty()
-                        ? ""
-                        : "; it was deleted at revision " + changes.get(0).revision() + ", see --history";
+                // If the key has changes but no value, its last change was a deletion.
+                OptionalLong deletedAt = changes.isEmpty()
+                        ? OptionalLong.empty()
+                        : OptionalLong.of(changes.get(0).revision());
                 return new KeyPrinter(ctl)
-                        .key(toKeySource(read.revision(), lines, corruptions), name, otherwise, value);
+                        .key(toKeySource(result.revision(), lines, corruptions), name, deletedAt, value);
             });
         }
     }
@@ -222,9 +226,9 @@ final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return read(ctl, MvccStore::leases, (read, corruptions) -> {
-                Stream<InspectLine> leases = read.leases().stream().map(DbCommand::lease);
-                return new KeyPrinter(ctl).leases(toKeySource(read.revision(), leases, corruptions));
+            return read(ctl, MvccStore::leases, (result, corruptions) -> {
+                Stream<InspectLine> leases = result.leases().stream().map(DbCommand::lease);
+                return new KeyPrinter(ctl).leases(toKeySource(result.revision(), leases, corruptions));
             });
         }
     }
@@ -243,7 +247,7 @@ final class DbCommand {
         private static List<String> lines(MvccStore.Members view) {
             Table table = new Table("ID", "NAME", "ROLE", "PEER URLS", "CLIENT URLS");
             for (StoredMember member : view.members()) {
-                table.row(
+                table.addRow(
                         member.id(),
                         member.name().isEmpty() ? "-" : member.name(),
                         member.learner() ? "learner" : "voter",
@@ -252,7 +256,7 @@ final class DbCommand {
             }
             List<String> lines = new ArrayList<>(table.lines());
             if (!view.removed().isEmpty()) {
-                lines.add("removed: " + String.join(", ", view.removed()));
+                lines.add("Removed:  " + String.join(", ", view.removed()));
             }
             return lines;
         }
@@ -260,7 +264,7 @@ final class DbCommand {
 
     @Command(
             name = "meta",
-            description = "Show the revision, the raft index and the state of the file",
+            description = "Show the revision, raft index and other metadata",
             footer = "  etcd-agentctl db meta --file /var/lib/etcd/member/snap/db")
     final class DbMetaCommand implements Subcommand {
 
@@ -276,25 +280,25 @@ final class DbCommand {
             lines.add("  revision        " + info.revision());
             lines.add("  compacted       "
                     + (info.compacted() == 0 ? "never" : "before " + info.compacted())
-                    + (info.compactionFinished() ? "" : ", not finished yet"));
+                    + (info.compactionFinished() ? "" : ", in progress"));
             lines.add("  raft index      "
                     + (info.consistentIndex().isEmpty()
                             ? NOT_RECORDED
                             : Long.toUnsignedString(info.consistentIndex().getAsLong()))
-                    + (info.term().isEmpty() ? "" : " of term " + info.term().getAsLong()));
+                    + (info.term().isEmpty() ? "" : " (term " + info.term().getAsLong() + ")"));
             lines.add("  cluster version " + info.clusterVersion().orElse(NOT_RECORDED)
                     + info.storageVersion()
                             .map(version -> ", storage version " + version)
                             .orElse(""));
-            lines.add("  authentication  " + (info.authentication() ? "on: " : "off: ") + info.users() + " users, "
-                    + info.roles() + " roles");
+            lines.add("  authentication  " + (info.authentication() ? "enabled, " : "disabled, ") + info.users()
+                    + " users, " + info.roles() + " roles");
             lines.add("  leases          " + info.leases()
                     + (info.leaseBytes() == 0
                             ? ""
-                            : ", in " + FileSize.format(info.leaseBytes()) + " ("
+                            : ", using " + FileSize.format(info.leaseBytes()) + " ("
                                     + 100 * info.leaseBytes() / info.fileBytes() + "% of the file)"));
             lines.add("  alarms          " + (info.alarms().isEmpty() ? "none" : String.join(", ", info.alarms())));
-            lines.add("  pages           " + info.pageSize() + " bytes each, used up to "
+            lines.add("  pages           " + info.pageSize() + " bytes each, high-water mark at "
                     + FileSize.format(info.usedBytes()));
             return lines;
         }
@@ -302,7 +306,7 @@ final class DbCommand {
 
     @Command(
             name = "check",
-            description = "Check the file for damage",
+            description = "Check the file for corruption",
             footer = "  etcd-agentctl db check --file /var/lib/etcd/member/snap/db")
     final class DbCheckCommand implements Subcommand {
 
@@ -318,63 +322,63 @@ final class DbCommand {
             String pages = result.usedPages() + " pages in use, " + result.freePages() + " free; " + result.buckets()
                     + " buckets, " + result.entries() + " entries";
             if (result.valid()) {
-                return List.of(result.file() + Color.GREEN.apply(" is sound")
-                        + (result.checksumValid().isEmpty() ? "" : ", and its checksum matches") + ": " + pages);
+                String checksum = result.checksumValid().isEmpty() ? "" : ", and its checksum matches";
+                return NoticeLayout.format(
+                        Notice.of(result.file() + " is intact" + checksum + ".").withDetail(pages), Color.GREEN);
             }
-            List<String> lines = new ArrayList<>();
-            lines.add(result.file() + Color.RED.apply(" is damaged") + " in " + result.corruptionCount()
-                    + (result.corruptionCount() == 1 ? " place" : " places") + "; readable: " + pages);
-            lines.addAll(formatCorruptions(result.corruptions(), result.corruptionCount()));
-            lines.add(
-                    "  if this is a member's file, do not start its etcd; to replace the member: etcd-agentctl recover"
-                            + " --dry-run");
-            lines.add("  if this is a copy or a snapshot, do not restore it; to save a new one: etcd-agentctl snapshot"
-                    + " FILE");
-            return lines;
+            Notice notice = Notice.of(result.file() + " is corrupt (" + result.corruptionCount()
+                            + (result.corruptionCount() == 1 ? " error)." : " errors).")
+                            + " Do not start etcd on it or restore it.")
+                    .withDetails(formatCorruptions(result.corruptions(), result.corruptionCount()))
+                    .withDetail("Readable: " + pages)
+                    .withNext("If this is a member's database file", "etcd-agentctl recover --dry-run")
+                    .withNext("If this is a copy or a snapshot, save a new one", "etcd-agentctl snapshot FILE");
+            return NoticeLayout.format(notice, Color.RED);
         }
     }
 
     @FunctionalInterface
     private interface ResultPrinter<T> {
-        /** @param corruptions the damaged parts, which are missing in {@code read} */
-        ExitCode show(T read, CorruptionCollector corruptions) throws AgentException, CommandException;
+        /** Prints a result, which lacks the parts listed in {@code corruptions}. */
+        ExitCode print(T result, CorruptionCollector corruptions) throws AgentException, CommandException;
     }
 
-    private <T> ExitCode read(EtcdAgentCtl ctl, MvccStore.Query<T> reader, ResultPrinter<T> show)
+    private <T> ExitCode read(EtcdAgentCtl ctl, MvccStore.Query<T> reader, ResultPrinter<T> printer)
             throws AgentException, CommandException {
         ctl.agentOptions.requireLocalHost();
         if (!Files.isRegularFile(file) && Files.exists(file)) {
-            throw usage(file + " is not a file; the database file is member/snap/db in etcd's data directory");
+            throw usage(file + " is not a regular file. The database file is member/snap/db in etcd's data directory.");
         }
         MvccStore.QueryResult<T> result;
         try {
             result = MvccStore.read(file, reader);
         } catch (NoSuchFileException e) {
-            throw usage("there is no file " + e.getFile());
+            throw usage(e.getFile() + " does not exist.");
         } catch (AccessDeniedException e) {
-            throw new CommandException(
-                    ExitCode.FAILED, "no permission to read " + e.getFile() + "; run this as root or as etcd's user");
+            throw CommandException.accessDenied(e);
         } catch (IOException | CorruptionException e) {
-            throw new CommandException(ExitCode.FAILED, String.valueOf(e.getMessage()));
+            throw new CommandException(ExitCode.FAILED, Notice.of(String.valueOf(e.getMessage())), e);
         }
-        ExitCode code = show.show(result.value(), result.corruptions());
+        ExitCode code = printer.print(result.value(), result.corruptions());
         CorruptionCollector corruptions = result.corruptions();
         if (corruptions.count() == 0) {
             return code;
         }
-        String name = file.toString();
-        ctl.terminal().printError("etcd-agentctl: " + name + " is damaged, and the output is incomplete:");
-        formatCorruptions(corruptions.retained(), corruptions.count()).forEach(ctl.terminal()::printError);
-        ctl.terminal().printError("  to see all damage: etcd-agentctl db check --file " + name);
-        return ExitCode.FAILED;
+        throw new CommandException(
+                ExitCode.FAILED,
+                Notice.of(file + " is corrupt. The output is incomplete.")
+                        .withDetails(formatCorruptions(corruptions.retained(), corruptions.count()))
+                        .withNext(
+                                "To check the entire file",
+                                "etcd-agentctl db check --file " + ShellWords.quote(file.toString())));
     }
 
-    /** A line for each of the first damaged places, and the number of the others. */
+    /** Formats the first corruptions of a file, followed by the number of the remaining ones. */
     private static List<String> formatCorruptions(List<Corruption> first, long count) {
         List<String> lines = new ArrayList<>();
-        first.forEach(corruption -> lines.add("  byte " + corruption.offset() + ": " + corruption.problem()));
+        first.forEach(corruption -> lines.add("Offset " + corruption.offset() + ": " + corruption.problem()));
         if (count > first.size()) {
-            lines.add("  and " + (count - first.size()) + " more");
+            lines.add((count - first.size()) + " more not shown");
         }
         return lines;
     }
@@ -383,10 +387,10 @@ final class DbCommand {
         Optional<Problem> corruption = corruptions.retained().stream()
                 .findFirst()
                 .map(first -> Problem.of(
-                        "/problems/damaged-file",
-                        "The file is damaged, and the output is incomplete",
+                        "/problems/corrupt-file",
+                        "The file is corrupt, and the output is incomplete",
                         500,
-                        first + (corruptions.count() == 1 ? "" : "; and " + (corruptions.count() - 1) + " more"),
+                        first + (corruptions.count() == 1 ? "" : " (and " + (corruptions.count() - 1) + " more)"),
                         null));
         return KeySource.fromFile(revision, isInUse(), lines, corruption);
     }

@@ -14,8 +14,8 @@ import picocli.CommandLine.Command;
 @Command(
         name = "diagnose",
         description = {
-            "Explain why this node's member is down or unhealthy",
-            "Works without quorum and while etcd is down. The exit status is 1 if anything is wrong."
+            "Explain why the local member is down or unhealthy",
+            "Works without quorum and while etcd is down. The exit status is 1 if a problem is found."
         },
         footer = {"  etcd-agentctl diagnose", "  etcd-agentctl diagnose -o json | jq -r '.findings[0].id'"})
 final class DiagnoseCommand implements Subcommand {
@@ -34,28 +34,28 @@ final class DiagnoseCommand implements Subcommand {
             String subject = member(report.memberName(), report.memberId()) + " on " + report.host();
             lines.add(
                     report.healthy()
-                            ? Color.GREEN.apply("nothing is wrong with " + subject)
-                            : Color.RED.apply("something is wrong with " + subject + ", but the cause is unknown"));
+                            ? Color.GREEN.apply("No problems found with " + subject + ".")
+                            : Color.RED.apply(subject + " is unhealthy, but no known cause was found."));
             lines.add("  " + report.summary());
         }
         for (int i = 0; i < findings.size(); i++) {
             if (i > 0) {
                 lines.add("");
             }
-            addFinding(findings.get(i), i == 0 ? Color.RED.apply("PROBLEM") : Color.YELLOW.apply("also"), lines);
+            addFinding(findings.get(i), i == 0 ? Color.RED.apply("PROBLEM") : Color.YELLOW.apply("ALSO"), lines);
         }
         for (RuledOutView ruledOut : report.ruledOut()) {
             lines.add("");
-            lines.add(Color.FAINT.apply("ruled out: ") + ruledOut.id() + ". " + ruledOut.reason());
-            lines.add("  log line:   " + ruledOut.line());
+            lines.add(Color.FAINT.apply("Ruled out ") + ruledOut.id() + ": " + ruledOut.reason());
+            lines.add("  Log:      " + ruledOut.line());
         }
-        for (String unavailable : report.skippedChecks()) {
+        for (String skippedCheck : report.skippedChecks()) {
             lines.add("");
-            lines.add(Color.YELLOW.apply("could not be checked: ") + unavailable);
+            lines.add(Color.YELLOW.apply("Not checked: ") + skippedCheck);
         }
         if (!report.healthy() && findings.isEmpty()) {
             lines.add("");
-            lines.add(report.logTail().isEmpty() ? "etcd logged nothing" : "last lines of the etcd log:");
+            lines.add(report.logTail().isEmpty() ? "The etcd log is empty." : "Last lines of the etcd log:");
             report.logTail().forEach(line -> lines.add("  " + line));
         }
         return lines;
@@ -65,16 +65,16 @@ final class DiagnoseCommand implements Subcommand {
         lines.add(label + ' ' + finding.id() + ": " + finding.diagnosis());
         String evidence = finding.evidence();
         if (evidence != null) {
-            lines.add("  log line:   " + evidence);
+            lines.add("  Log:      " + evidence);
         }
-        finding.reasons().forEach(reason -> lines.add("  because:    " + reason));
-        finding.nextSteps().forEach(step -> lines.add("  next:       " + step));
-        lines.add("  caution:    " + finding.avoid());
-        lines.add("  recover:    "
+        finding.reasons().forEach(reason -> lines.add("  Evidence: " + reason));
+        lines.add("  Caution:  " + finding.avoid());
+        lines.add("  Recovery: "
                 + switch (finding.recovery()) {
-                    case RECOMMENDED -> "fixes this, by replacing the member";
-                    case NOT_RECOMMENDED -> "does not fix this";
-                    case OPERATOR_DECISION -> "may or may not fix this; you have to decide";
+                    case RECOMMENDED -> "Replacing the member fixes this.";
+                    case NOT_RECOMMENDED -> "Replacing the member does not fix this.";
+                    case OPERATOR_DECISION -> "Replacing the member may fix this, depending on the cause.";
                 });
+        finding.nextSteps().forEach(step -> lines.add("  Next:     " + step));
     }
 }

@@ -2,6 +2,8 @@ package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -23,7 +25,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.ScopeType;
 
-/** The options that all commands share. From these, commands get the agent to ask and the terminal to print to. */
+/** The root command. Holds the global options, and gives subcommands access to the agent and the terminal. */
 @Command(
         name = "etcd-agentctl",
         scope = ScopeType.INHERIT,
@@ -34,12 +36,12 @@ import picocli.CommandLine.ScopeType;
         synopsisSubcommandLabel = "COMMAND",
         description = "For help and examples: etcd-agentctl COMMAND --help",
         parameterListHeading = "%n",
-        optionListHeading = "%nOptions shared by all commands:%n",
+        optionListHeading = "%nGlobal options:%n",
         commandListHeading = "%nCommands (each has its own --help):%n",
         footer = "Exit: 0 ok, 1 failed, 2 usage, 3 refused, 4 no quorum, 5 degraded, 6 no agent")
 final class EtcdAgentCtl {
 
-    /** How long an agent may send nothing. It sends at least an empty line every fifteen seconds. */
+    /** The read timeout for streams. The agent sends a keep-alive line at least every 15 seconds. */
     static final Duration IDLE_TIMEOUT = Duration.ofSeconds(60);
 
     private static final int CONFLICT = 409;
@@ -61,27 +63,20 @@ final class EtcdAgentCtl {
             scope = ScopeType.INHERIT,
             paramLabel = "DURATION",
             defaultValue = "10s",
-            description = "How long to wait for each answer (default: 10s)")
+            description = "Timeout for each request (default: 10s)")
     private Duration timeout = Duration.ofSeconds(10);
 
     private final Terminal terminal;
     private final Path defaultSocket;
     private final InstantSource clock;
 
-    /** Created when a command first needs it. Help and the commands that read files do not. */
+    /** Created lazily, because help and the commands that read files need no agent. */
     private @Nullable AgentClient agent;
 
-    /** The operator's command line; null until it is parsed. */
     private @Nullable ParseResult parseResult;
 
     private long lastFlushNanos = System.nanoTime();
 
-    /**
-     * The options get their values only when the command line is parsed.
-     *
-     * @param defaultSocket the socket of the agent on this host
-     * @param clock only for times that are shown to people
-     */
     EtcdAgentCtl(Terminal terminal, Path defaultSocket, InstantSource clock) {
         this.terminal = terminal;
         this.defaultSocket = defaultSocket;
@@ -90,9 +85,9 @@ final class EtcdAgentCtl {
 
     enum OutputFormat {
         TABLE,
-        /** For programs: the API's own JSON. */
+        /** The JSON of the API. */
         JSON,
-        /** What {@code etcdctl cluster-health} printed. */
+        /** The format of {@code etcdctl cluster-health}. */
         CLASSIC;
 
         @Override
@@ -101,7 +96,7 @@ final class EtcdAgentCtl {
         }
     }
 
-    /** The version that the jar's manifest names. */
+    /** Reads the version from the JAR manifest. */
     static final class VersionProvider implements IVersionProvider {
 
         @Override
@@ -111,7 +106,7 @@ final class EtcdAgentCtl {
         }
     }
 
-    /** The agent that the options name; by default that of this host. */
+    /** Returns the client for the agent that the options select. */
     AgentClient agent() throws CommandException {
         if (agent == null) {
             agent = new AgentClient(agentOptions.transport(defaultSocket), timeout);
@@ -125,62 +120,72 @@ final class EtcdAgentCtl {
     }
 
     /**
-     * Asks the agent to do something.
+     * Sends a request that changes something.
      *
-     * @throws CommandException if the agent refuses because something else is in the way. A refusal by gates stays an
-     *     {@link AgentProblemException}, so that {@link Main} can list them
+     * @throws CommandException if the request conflicts with another operation or with the current state
      */
     <T> T request(AgentCall<T> request) throws AgentException, CommandException {
         try {
             return request.call(agent());
         } catch (AgentProblemException e) {
             if (e.problem().status() == CONFLICT && e.gates().isEmpty()) {
-                throw new CommandException(ExitCode.REFUSED, String.valueOf(e.getMessage()));
+                throw new CommandException(ExitCode.REFUSED, notice(e.problem()), e);
             }
             throw e;
         }
+    }
+
+    /** Returns the notice of a problem, or its detail as a notice if it has none. */
+    static Notice notice(Problem problem) {
+        Notice notice = problem.notice();
+        return notice != null ? notice : Notice.of(problem.detail());
     }
 
     void setParseResult(ParseResult parseResult) {
         this.parseResult = parseResult;
     }
 
-    /** The operator's command with the options that get it past these gates; empty unless there are such options. */
+    /** Returns the current command line, extended by the options that make the gates pass, if such options exist. */
     Optional<FollowUpCommand> retryCommand(List<GateView> gates) {
         return parseResult == null ? Optional.empty() : FollowUpCommand.forRetry(gates, parseResult);
     }
 
-    /** The last line of a refusal, if repeating the command with more options would get past all failed gates. */
-    Optional<String> retryHint(List<GateView> gates) {
-        return gates.stream().allMatch(GateView::passed)
-                ? Optional.empty()
-                : retryCommand(gates).map(command -> "to proceed anyway: " + command);
+    /** Adds the {@link #retryCommand} to a refusal, if there is one. */
+    Notice withRetryStep(Notice refusal, List<GateView> gates) {
+        if (gates.stream().allMatch(GateView::passed)) {
+            return refusal;
+        }
+        return retryCommand(gates)
+                .map(command -> refusal.withNext(
+                        command.hasOption("--dry-run") ? "To see the plan anyway" : "To proceed anyway",
+                        command.toString()))
+                .orElse(refusal);
     }
 
-    /** Refuses a command that will ask for confirmation if nobody can answer. */
+    ExitCode reportNotConfirmed() {
+        terminal.printError("Not confirmed. Nothing was changed.");
+        return ExitCode.FAILED;
+    }
+
+    /** Fails if the operator cannot be asked for confirmation. */
     void requireInteractive() throws CommandException {
         if (!terminal.interactive()) {
             throw CommandException.usage(
-                    "there is no terminal to ask for confirmation; add -y to confirm, or --dry-run to see the plan");
+                    "Cannot ask for confirmation without a terminal. Add -y to confirm, or --dry-run to see the plan.");
         }
     }
 
-    /** Prints an answer, as lines for people or as JSON. */
-    <T extends Record> ExitCode print(T response, Function<T, List<String>> lines) {
-        terminal.print(isJson() ? Messages.toPrettyJson(response).lines().toList() : lines.apply(response));
+    /** Prints a response as JSON, or as text formatted by {@code formatter}. */
+    <T extends Record> ExitCode print(T response, Function<T, List<String>> formatter) {
+        terminal.print(isJson() ? Messages.toPrettyJson(response).lines().toList() : formatter.apply(response));
         return ExitCode.OK;
     }
 
-    /** An answer on one line, for programs that read many of them. */
     String toJsonLine(Record response) {
         return Messages.toJson(response);
     }
 
-    /**
-     * Flushes the output several times a second. Commands that print very many lines call this after each of them.
-     *
-     * @throws CommandException as {@link #flush} does
-     */
+    /** Calls {@link #flush} at a limited rate. Intended to be called after each line of a long listing. */
     void flushIfDue() throws CommandException {
         if (System.nanoTime() - lastFlushNanos > FLUSH_INTERVAL_NANOS) {
             flush();
@@ -188,15 +193,15 @@ final class EtcdAgentCtl {
     }
 
     /**
-     * Flushes the output.
+     * Flushes standard output.
      *
-     * @throws CommandException if nobody reads the output any more, as after {@code head}, so that the command can stop.
-     *     {@link Main} reports whether output was lost
+     * @throws CommandException if writing fails, for example because {@code head} has closed the pipe. {@link Main}
+     *     decides whether that is an error
      */
     void flush() throws CommandException {
         lastFlushNanos = System.nanoTime();
         if (terminal.out().checkError()) {
-            throw new CommandException(ExitCode.OK, "");
+            throw new CommandException(ExitCode.OK, Notice.of("Standard output is closed."));
         }
     }
 

@@ -2,7 +2,9 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.duration;
 
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
@@ -10,25 +12,25 @@ import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import io.etcdagent.protocol.client.EventStream;
 import java.time.Duration;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Follows a stream of events until the last one, and reconnects as often as necessary: the agent may be restarted
- * meanwhile, and the operation or rollout continues.
+ * Follows an event stream to its last event, reconnecting as needed. Operations and rollouts survive a restart of the
+ * agent.
  */
 final class EventFollower<T extends Record> {
 
-    /** How long to try to reconnect: long enough for the host of the agent to reboot. */
+    /** Long enough for the agent's host to reboot. */
     static final Duration RECONNECT_TIMEOUT = Duration.ofMinutes(10);
 
     private static final long RECONNECT_DELAY_MILLIS = 500;
     private static final int NOT_FOUND = 404;
     private static final int UNAVAILABLE = 503;
 
-    /** Opens the stream. After a reconnection it may begin with events that came before. */
+    /** Opens the stream. After a reconnect, the stream may replay earlier events. */
     @FunctionalInterface
     interface EventSource<T extends Record> {
         EventStream<T> open() throws AgentException;
@@ -39,15 +41,13 @@ final class EventFollower<T extends Record> {
     private final Consumer<String> statusListener;
     private final Duration reconnectTimeout;
 
-    /** Since when there is no connection, by {@link System#nanoTime}; empty while there is one. */
-    private OptionalLong disconnectedAtNanos = OptionalLong.empty();
+    /** The {@link System#nanoTime} at which the connection was lost, or null while connected. */
+    private @Nullable Long disconnectedAtNanos;
 
     /**
-     * Creates a follower, which does not connect yet.
+     * Creates a follower without connecting.
      *
-     * @param isLast recognises the last event
-     * @param statusListener receives messages about the connection, for the operator
-     * @param reconnectTimeout how long to try to reconnect, such as {@link #RECONNECT_TIMEOUT}
+     * @param statusListener receives messages about lost and restored connections
      */
     EventFollower(
             EventSource<T> source, Predicate<T> isLast, Consumer<String> statusListener, Duration reconnectTimeout) {
@@ -58,18 +58,18 @@ final class EventFollower<T extends Record> {
     }
 
     /**
-     * Gives each event to {@code watcher} as it arrives, and returns the last one.
+     * Passes each event to {@code listener}, and returns the last event.
      *
-     * @param interruptNotice what to say if Ctrl-C ends this process, because the operation continues
-     * @throws CommandException if the agent does not come back in time, or no longer knows the operation
-     * @throws AgentException if the agent refuses
+     * @param interruptNotice printed if the process is interrupted with Ctrl-C
+     * @throws CommandException if the agent stays unreachable, or no longer has the operation
+     * @throws AgentException if the agent rejects the request
      */
-    T follow(Terminal terminal, String interruptNotice, Consumer<T> listener)
+    T follow(Terminal terminal, Notice interruptNotice, Consumer<T> listener)
             throws AgentException, CommandException, InterruptedException {
-        // The terminal has printed ^C, so begin a new line.
+        // Start a new line after the ^C that the terminal has echoed.
         InterruptHook interruptHook = new InterruptHook(() -> {
             terminal.printError("");
-            terminal.printError(interruptNotice);
+            NoticeLayout.format(interruptNotice, Color.PLAIN).forEach(terminal::printError);
         });
         try {
             while (true) {
@@ -83,9 +83,9 @@ final class EventFollower<T extends Record> {
         }
     }
 
-    /** Reads one connection to its end. Returns the last event; empty if the connection ended before it came. */
+    /** Reads from one connection. Returns the last event, or empty if the connection was lost first. */
     private Optional<T> readEvents(Consumer<T> listener) throws AgentException, CommandException, InterruptedException {
-        String reason = "the agent closed the connection early";
+        String reason = "The agent closed the connection.";
         try (EventStream<T> events = source.open()) {
             for (Optional<T> event = events.next(); event.isPresent(); event = events.next()) {
                 onConnected();
@@ -101,13 +101,14 @@ final class EventFollower<T extends Record> {
             reason = String.valueOf(e.getMessage());
         } catch (AgentProblemException e) {
             int status = e.problem().status();
-            if (disconnectedAtNanos.isPresent() && status == NOT_FOUND) {
-                throw outcomeUnknown("the agent was restarted and no longer reports on this operation");
+            if (disconnectedAtNanos != null && status == NOT_FOUND) {
+                throw outcomeUnknown(
+                        Notice.of("Result unknown: the agent was restarted and has no record of this operation."));
             } else if (status != UNAVAILABLE) {
                 throw e;
             }
             // The agent has just been restarted, or the cluster is electing a leader.
-            reason = String.valueOf(e.getMessage());
+            reason = e.problem().detail();
         }
         onDisconnected(reason);
         TimeUnit.MILLISECONDS.sleep(RECONNECT_DELAY_MILLIS);
@@ -115,23 +116,25 @@ final class EventFollower<T extends Record> {
     }
 
     private void onDisconnected(String reason) throws CommandException {
-        if (disconnectedAtNanos.isEmpty()) {
-            disconnectedAtNanos = OptionalLong.of(System.nanoTime());
-            statusListener.accept(reason + "; retrying for " + duration(reconnectTimeout));
-        } else if (System.nanoTime() - disconnectedAtNanos.getAsLong() >= reconnectTimeout.toNanos()) {
-            throw outcomeUnknown("gave up after " + duration(reconnectTimeout) + ": " + reason);
+        if (disconnectedAtNanos == null) {
+            disconnectedAtNanos = System.nanoTime();
+            statusListener.accept("Reconnecting for up to " + duration(reconnectTimeout) + ". " + reason);
+        } else if (System.nanoTime() - disconnectedAtNanos >= reconnectTimeout.toNanos()) {
+            throw outcomeUnknown(
+                    Notice.of("Result unknown: could not reconnect within " + duration(reconnectTimeout) + ".")
+                            .withDetail(reason));
         }
     }
 
     private void onConnected() {
-        if (disconnectedAtNanos.isPresent()) {
-            disconnectedAtNanos = OptionalLong.empty();
-            statusListener.accept("reconnected to the agent");
+        if (disconnectedAtNanos != null) {
+            disconnectedAtNanos = null;
+            statusListener.accept("Reconnected to the agent.");
         }
     }
 
-    private static CommandException outcomeUnknown(String reason) {
+    private static CommandException outcomeUnknown(Notice notice) {
         return new CommandException(
-                ExitCode.UNREACHABLE, reason, "The operation may still be running; to check: etcd-agentctl status");
+                ExitCode.UNREACHABLE, notice.withNext("To check whether it is still running", "etcd-agentctl status"));
     }
 }

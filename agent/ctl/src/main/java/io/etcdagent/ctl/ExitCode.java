@@ -1,8 +1,9 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Verdict;
 
-/** How a command ended, for scripts. The texts in {@link EtcdAgentCtl}'s help say the same. */
+/** The exit status of a command. Keep in sync with the help text in {@link EtcdAgentCtl}. */
 enum ExitCode {
     OK(0),
     FAILED(1),
@@ -20,6 +21,14 @@ enum ExitCode {
 
     int code() {
         return code;
+    }
+
+    static ExitCode of(OperationState state) {
+        return switch (state) {
+            case SUCCEEDED -> OK;
+            case REFUSED -> REFUSED;
+            case RUNNING, CANCELED, FAILED -> FAILED;
+        };
     }
 
     static ExitCode of(Verdict verdict) {

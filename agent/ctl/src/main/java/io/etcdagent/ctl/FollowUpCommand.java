@@ -12,7 +12,7 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.ParseResult;
 
-/** A command that is printed for the operator to run next. It repeats the options of the original request. */
+/** Builds a shell-quoted command line for the operator to run next. */
 final class FollowUpCommand {
 
     private record Argument(String option, @Nullable String value) {
@@ -22,7 +22,7 @@ final class FollowUpCommand {
             if (value == null) {
                 return option;
             }
-            // On its own, such a value would be taken for an option, or for a file of arguments.
+            // As a separate argument, such a value would be parsed as an option or an argument file.
             boolean attached = value.startsWith("-") || value.startsWith("@");
             return option + (attached ? "=" : " ") + ShellWords.quote(value);
         }
@@ -31,18 +31,17 @@ final class FollowUpCommand {
     private final String command;
     private final List<Argument> arguments = new ArrayList<>();
 
-    /** @param command the program and its subcommands */
     FollowUpCommand(String command) {
         this.command = command;
     }
 
-    /** Repeats a parsed command line, which must not have positional parameters. */
+    /** Copies a parsed command line, which must not have positional parameters. */
     static FollowUpCommand of(ParseResult parseResult) {
         FollowUpCommand result = new FollowUpCommand(leafCommand(parseResult).qualifiedName());
         for (ParseResult level = parseResult; level != null; level = level.subcommand()) {
             for (OptionSpec option : level.matchedOptionsSet()) {
                 if (option.arity().max() == 0) {
-                    // A flag can be switched off, as in --dry-run=false.
+                    // Skip flags that were negated, as in --dry-run=false.
                     if (Boolean.TRUE.equals(option.getValue())) {
                         result.flag(option.longestName());
                     }
@@ -54,7 +53,9 @@ final class FollowUpCommand {
         return result;
     }
 
-    /** The original command with the options that get it past all failed gates; empty unless there are such options. */
+    /**
+     * Copies a command line and adds the retry options of the gates. Returns empty if a failed gate has no such option.
+     */
     static Optional<FollowUpCommand> forRetry(List<GateView> gates, ParseResult parseResult) {
         FollowUpCommand result = of(parseResult);
         for (GateView gate : gates) {
@@ -87,7 +88,7 @@ final class FollowUpCommand {
         return this;
     }
 
-    /** Adds an option, unless it has no value. */
+    /** Adds an option, unless its value is null or blank. */
     FollowUpCommand option(String option, @Nullable String value) {
         if (value != null && !value.isBlank()) {
             arguments.add(new Argument(option, value));
@@ -100,7 +101,7 @@ final class FollowUpCommand {
         return this;
     }
 
-    private boolean hasOption(String option) {
+    boolean hasOption(String option) {
         return arguments.stream().anyMatch(argument -> argument.option().equals(option));
     }
 

@@ -20,6 +20,7 @@ import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutView;
@@ -46,14 +47,14 @@ final class HealthCommands {
             name = "health",
             description = {
                 "Show the health of the cluster and this node",
-                "Works without quorum. The first line names the worst finding. The exit status is 0 if all is healthy, 5 if not, and 4 without quorum; a"
-                        + " warning does not change it. -o classic prints the format of etcdctl cluster-health. To"
-                        + " change the thresholds for warnings, see ETCD_AGENT_WARN_* in etcd-agent(8)."
+                "Works without quorum. The first line reports the worst finding. The exit status is 0 if healthy, 5 if degraded, and 4 without quorum."
+                        + " Warnings do not affect it. -o classic prints the format of etcdctl cluster-health. To"
+                        + " change the warning thresholds, see ETCD_AGENT_WARN_* in etcd-agent(8)."
             },
             footer = {"  etcd-agentctl health", "  etcd-agentctl health --detail"})
     static final class HealthCommand implements Subcommand {
 
-        @Option(names = "--detail", description = "Show every check with its threshold, not only warnings")
+        @Option(names = "--detail", description = "Show every check with its threshold, not just warnings")
         private boolean detail;
 
         @Override
@@ -71,8 +72,9 @@ final class HealthCommands {
             List<String> lines = verdicts(report.cluster(), report.node());
             lines.addAll(maintenance(report.disruption(), report.rollout()));
             lines.add("");
-            lines.addAll(members(report.members()));
+            lines.addAll(members(report.members(), report.cluster().reasons()));
             lines.addAll(detail ? allChecks(report.checks()) : warnings(unreportedChecks(report)));
+            lines.addAll(nextSteps(report.node(), report.disruption(), report.rollout()));
             return lines;
         }
     }
@@ -80,10 +82,10 @@ final class HealthCommands {
     @Command(
             name = "members",
             description = {
-                "List the members and whether each one responds",
-                "A member is rolled-back if its data is older than before, for example after an old disk image was"
-                        + " restored. It may have lost confirmed writes. No other member is restarted until you replace"
-                        + " it: run diagnose and then recover on its host. If the restore was intended, see accept-rollback."
+                "List the members and their health",
+                "A member is rolled-back if its data has reverted to an earlier state, for example after a disk image was"
+                        + " restored. It may have lost acknowledged writes. No other member is restarted until you replace"
+                        + " it: run diagnose and then recover on its host. If the restore was intended, use accept-rollback."
             },
             footer = {"  etcd-agentctl members", "  etcd-agentctl members -o json | jq -r '.members[].id'"})
     static final class MembersCommand implements Subcommand {
@@ -94,10 +96,11 @@ final class HealthCommands {
         }
 
         private static List<String> lines(MembersView view) {
-            List<String> lines = new ArrayList<>(members(view.members()));
+            List<String> lines = new ArrayList<>(members(view.members(), List.of()));
             if (view.stale()) {
-                lines.add(Color.YELLOW.apply("this list is " + duration(Duration.ofMillis(view.ageMillis()))
-                        + " old: no member returned a newer one"));
+                lines.add(Color.YELLOW.apply("Warning: ") + "This list is "
+                        + duration(Duration.ofMillis(view.ageMillis()))
+                        + " old, because no member returned a current one.");
             }
             return lines;
         }
@@ -106,8 +109,8 @@ final class HealthCommands {
     @Command(
             name = "status",
             description = {
-                "Show this node's state and any operation running on it",
-                "Also shows changes to etcd that the agent did not make."
+                "Show this node's state and its current operation",
+                "Also shows changes to etcd that were made outside the agent."
             },
             footer = {"  etcd-agentctl status", "  etcd-agentctl status -o json | jq .operation"})
     static final class StatusCommand implements Subcommand {
@@ -119,18 +122,19 @@ final class HealthCommands {
 
         private static List<String> lines(NodeView view) {
             List<String> lines = verdicts(view.cluster(), view.node());
-            lines.add("agent " + view.node().agentVersion());
+            lines.add("Agent version " + view.node().agentVersion());
             OperationView operation = view.operation();
             if (operation != null) {
-                lines.add("operation " + operation.id() + " (" + OperationCommands.describe(operation) + ") is "
-                        + operation.state().wireName() + ", phase "
-                        + operation.phase().wireName() + prefixed(": ", operation.message()));
+                lines.add(OperationRunner.title(operation) + ": "
+                        + operation.state().wireName());
+                lines.add("  Phase " + operation.phase().wireName() + prefixed(": ", operation.message()));
             }
             lines.addAll(maintenance(view.disruption(), view.rollout()));
-            String coordination = view.coordinationWarning();
-            if (coordination != null && !coordination.isEmpty()) {
-                lines.add(Color.YELLOW.apply("warning: ") + coordination);
+            String warning = view.coordinationWarning();
+            if (warning != null && !warning.isEmpty()) {
+                lines.add(Color.YELLOW.apply("Warning: ") + warning);
             }
+            lines.addAll(nextSteps(view.node(), view.disruption(), view.rollout()));
             return lines;
         }
     }
@@ -148,24 +152,27 @@ final class HealthCommands {
 
         private static List<String> lines(AgentsView view) {
             if (view.agents().isEmpty()) {
-                return List.of("no agents are registered");
+                return List.of("No agents are registered.");
             }
             Table table = new Table("MEMBER", "NAME", "HOST", "AGENT", "SINCE");
             for (AgentView agent : view.agents()) {
-                table.row(agent.memberId(), agent.memberName(), agent.host(), agent.agentVersion(), agent.since());
+                table.addRow(agent.memberId(), agent.memberName(), agent.host(), agent.agentVersion(), agent.since());
             }
             return table.lines();
         }
     }
 
-    /** The overall verdict, except that only the cluster can be unavailable: scripts take that to mean no quorum. */
+    /**
+     * Returns the overall verdict. Only the cluster can make it unavailable, because scripts read that as loss of
+     * quorum.
+     */
     private static Verdict serviceVerdict(HealthReport report) {
         return report.verdict() == Verdict.HEALTHY
                 ? Verdict.HEALTHY
                 : report.cluster().verdict().worst(Verdict.DEGRADED);
     }
 
-    /** The verdicts on the cluster and on this node, the worse one first. A reason that both have is printed once. */
+    /** Formats the cluster and node verdicts, worse first. A reason that applies to both is printed once. */
     private static List<String> verdicts(ClusterHealth cluster, NodeHealth node) {
         Set<String> printed = new HashSet<>();
         List<String> lines = new ArrayList<>();
@@ -180,21 +187,18 @@ final class HealthCommands {
     }
 
     private static List<String> cluster(ClusterHealth cluster, Set<String> printed) {
-        return verdict("cluster" + prefixed(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printed);
+        return verdict("Cluster" + prefixed(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printed);
     }
 
     private static List<String> node(NodeHealth node, Set<String> printed) {
         String id = node.memberId();
-        String subject = "member " + member(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
+        String subject = "Member " + member(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
         List<String> lines = verdict(subject, node.verdict(), node.reasons(), printed);
         lines.add(unit(node.unit()));
         ExternalChange externalChange = node.externalChange();
         if (externalChange != null) {
-            lines.add(Color.YELLOW.apply("note:") + ' ' + externalChange.message() + " (seen "
+            lines.add(Color.YELLOW.apply("Note: ") + externalChange.message() + " (detected at "
                     + externalChange.detectedAt() + ')');
-        }
-        if (node.verdict() != Verdict.HEALTHY && !node.stale()) {
-            lines.add("next, on " + node.host() + ": etcd-agentctl diagnose");
         }
         return lines;
     }
@@ -220,14 +224,28 @@ final class HealthCommands {
     }
 
     private static String unit(UnitView unit) {
-        return "unit " + unit.name() + " is " + unit.activeState()
+        return "Unit " + unit.name() + " is " + unit.activeState()
                 + (unit.subState().isEmpty() ? "" : " (" + unit.subState() + ')')
                 + prefixed(" since ", unit.since())
                 + (unit.mainPid() == 0 ? "" : ", pid " + unit.mainPid())
                 + (unit.result().equals("success") ? "" : prefixed(", result ", unit.result()));
     }
 
-    /** The member that is down on purpose, and the current rollout; empty if there is neither. */
+    private static List<String> nextSteps(
+            NodeHealth node, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
+        List<NextStep> steps = new ArrayList<>();
+        if (disruption != null) {
+            steps.addAll(LockCommands.releaseSteps(disruption));
+        }
+        if (node.verdict() != Verdict.HEALTHY && !node.stale()) {
+            steps.add(new NextStep("On " + node.host() + ", run", "etcd-agentctl diagnose"));
+        }
+        if (rollout != null) {
+            steps.add(new NextStep("For details of the rollout", "etcd-agentctl rollout"));
+        }
+        return NoticeLayout.nextSteps(steps);
+    }
+    /** Formats the disruption record and the active rollout, if any. */
     private static List<String> maintenance(@Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
         List<String> lines = new ArrayList<>();
         if (disruption != null) {
@@ -239,16 +257,16 @@ final class HealthCommands {
         return lines;
     }
 
-    /** A table of the members, followed by their errors. */
-    private static List<String> members(List<MemberHealth> members) {
+    /** Formats a table of the members, followed by those of their errors that are not in {@code printedReasons}. */
+    private static List<String> members(List<MemberHealth> members, List<String> printedReasons) {
         if (members.isEmpty()) {
-            return List.of("no members are known");
+            return List.of("No member list is available.");
         }
         Table table = new Table(
                 "ID", "NAME", "VERDICT", "ROLE", "VERSION", "RAFT INDEX", "APPLIED", "DB SIZE", "IN USE", "ENDPOINT");
         for (MemberHealth member : members) {
             String endpoint = member.endpoint();
-            table.row(
+            table.addRow(
                     member.id(),
                     orDash(member.name()),
                     color(member.verdict()).apply(member.verdict().wireName()),
@@ -263,8 +281,8 @@ final class HealthCommands {
         List<String> lines = new ArrayList<>(table.lines());
         for (MemberHealth member : members) {
             String error = member.error();
-            if (error != null) {
-                lines.add(color(member.verdict()).apply(member(member.name(), member.id())) + ": " + error);
+            if (error != null && printedReasons.stream().noneMatch(reason -> reason.contains(error))) {
+                lines.add(color(member.verdict()).apply(error));
             }
         }
         return lines;
@@ -282,60 +300,63 @@ final class HealthCommands {
         };
     }
 
-    /** The checks, without those whose finding is one of the reasons. */
+    /** Returns the checks whose message has not been printed as a reason for the node's verdict. */
     private static List<CheckView> unreportedChecks(HealthReport report) {
         return report.checks().stream()
                 .filter(check -> !report.node().reasons().contains(check.message()))
                 .toList();
     }
 
-    /** The checks that warn, and what to do; empty if there are none. A check without a result is not a warning. */
+    /** Formats the checks in a warning or critical state. A check without a result is not a warning. */
     private static List<String> warnings(List<CheckView> checks) {
-        List<String> lines = new ArrayList<>();
+        return formatChecks(
+                checks.stream()
+                        .filter(check -> check.state() == CheckState.WARNING || check.state() == CheckState.CRITICAL)
+                        .toList(),
+                false);
+    }
+
+    private static List<String> allChecks(List<CheckView> checks) {
+        return checks.isEmpty() ? List.of("", "No checks are enabled.") : formatChecks(checks, true);
+    }
+
+    private static List<String> formatChecks(List<CheckView> checks, boolean showThresholds) {
+        if (checks.isEmpty()) {
+            return List.of();
+        }
+        Table table = new Table();
         for (CheckView check : checks) {
-            if (check.state() == CheckState.WARNING || check.state() == CheckState.CRITICAL) {
-                if (lines.isEmpty()) {
-                    lines.add("");
-                    lines.add("warnings (for all checks: etcd-agentctl health --detail):");
-                }
-                lines.addAll(check(check));
+            table.addRow(
+                    color(check.state()).apply(check.state().wireName()),
+                    Color.BOLD.apply(check.id()),
+                    check.message());
+            String remedy = check.remedy();
+            if (remedy != null) {
+                table.addRow("", "", remedy);
+            }
+            if (showThresholds) {
+                Double threshold = check.threshold();
+                String prefix = threshold == null ? "" : "Threshold: " + formatValue(threshold, check.unit()) + ". ";
+                table.addRow("", "", Color.FAINT.apply(prefix + check.rationale()));
             }
         }
+        List<String> lines = new ArrayList<>(List.of(""));
+        lines.addAll(NoticeLayout.indent(table.lines()));
         return lines;
     }
 
-    /** Every check with its threshold and the reason for that. */
-    private static List<String> allChecks(List<CheckView> checks) {
-        List<String> lines = new ArrayList<>(List.of("", "checks:"));
-        if (checks.isEmpty()) {
-            lines.add("  none: all are turned off, or the agent is too old");
-        }
-        for (CheckView check : checks) {
-            lines.addAll(check(check));
-            Double threshold = check.threshold();
-            String from = threshold == null ? "" : "threshold " + formatValue(threshold, check.unit()) + ": ";
-            lines.add("      " + Color.FAINT.apply(from + check.rationale()));
-        }
-        return lines;
-    }
-
-    private static List<String> check(CheckView check) {
-        Color color = switch (check.state()) {
+    private static Color color(CheckState state) {
+        return switch (state) {
             case OK -> Color.GREEN;
             case WARNING -> Color.YELLOW;
             case CRITICAL -> Color.RED;
             case UNKNOWN -> Color.FAINT;
         };
-        String found = "  "
-                + color.apply(String.format(Locale.ROOT, "%-8s", check.state().wireName())) + ' '
-                + Color.BOLD.apply(check.id()) + ": " + check.message();
-        String remedy = check.remedy();
-        return remedy == null ? List.of(found) : List.of(found, "      next: " + remedy);
     }
 
     private static String formatValue(double value, String unit) {
         return switch (unit) {
-            case "percent" -> formatNumber(value) + " %";
+            case "percent" -> formatNumber(value) + "%";
             case "seconds" -> formatSeconds(value);
             default -> formatNumber(value);
         };
@@ -355,9 +376,9 @@ final class HealthCommands {
     }
 
     /**
-     * The lines of {@code etcdctl cluster-health} of etcd's version 2 API, for scripts that read them (etcd 3.3,
-     * {@code etcdctl/ctlv2/command/cluster_health.go}). Unlike in the original, the last line depends on the quorum:
-     * {@code unavailable} means that there is none, not that no member at all is healthy.
+     * Reproduces the output of {@code etcdctl cluster-health} from the v2 API, for existing scripts (etcd 3.3, {@code
+     * etcdctl/ctlv2/command/cluster_health.go}). Unlike in the original, {@code unavailable} in the last line means
+     * that quorum is lost, not that every member is unhealthy.
      */
     private static List<String> classic(HealthReport report) {
         if (report.members().isEmpty()) {
@@ -378,7 +399,7 @@ final class HealthCommands {
                 case UNREACHABLE, UNSTARTED -> {
                     String error = member.error();
                     lines.add("failed to check the health of " + subject + " on " + endpoint + ": "
-                            + (error == null ? "no answer" : error));
+                            + (error == null ? "no response" : error));
                     lines.add(subject + " is unreachable: [" + endpoint + "] are all unreachable");
                 }
             }

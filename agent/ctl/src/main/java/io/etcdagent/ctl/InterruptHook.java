@@ -1,22 +1,20 @@
 package io.etcdagent.ctl;
 
-/** Runs an action if Ctrl-C ends this process, until it is removed. */
+/** A removable shutdown hook that runs when the process is interrupted with Ctrl-C. */
 final class InterruptHook {
 
     private final Thread thread;
 
     InterruptHook(Runnable action) {
-        thread = new Thread(action, "interrupted");
+        thread = new Thread(action, "interrupt-hook");
         Runtime.getRuntime().addShutdownHook(thread);
     }
 
-    /** Removes the hook, when its action is no longer needed. */
     void remove() {
         try {
             Runtime.getRuntime().removeShutdownHook(thread);
-        } catch (IllegalStateException e) {
-            // Too late: the JVM is shutting down and runs the hook.
-            return;
+        } catch (IllegalStateException ignored) {
+            // The JVM is already shutting down and will run the hook.
         }
     }
 }

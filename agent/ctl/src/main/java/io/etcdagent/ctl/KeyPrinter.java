@@ -16,26 +16,26 @@ import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.TableView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** Prints the data of a {@link KeySource}: in columns for people, and as JSON lines for programs. */
+/** Prints a {@link KeySource} as a table or as JSON lines. */
 final class KeyPrinter {
 
-    /** How many bytes of a value to show, unless all of it was requested. */
     private static final int MAX_VALUE_BYTES_SHOWN = 512;
 
-    /** How many keys of a lease to name. */
     private static final int MAX_LEASE_KEYS_SHOWN = 3;
 
-    /** How many leases to list, of those with keys and of the others. Some clients grant one for every write. */
+    /** Applies separately to leases with and without keys. Some clients grant a lease for every write. */
     private static final int MAX_LEASES_SHOWN = 20;
 
     private static final int[] COLUMN_WIDTHS = {12, 12, 8, 16, 8};
@@ -49,7 +49,6 @@ final class KeyPrinter {
         this.terminal = ctl.terminal();
     }
 
-    /** Prints keys, one on each line. */
     ExitCode keys(KeySource source, byte[] prefix) throws AgentException, CommandException {
         if (!ctl.isJson()) {
             terminal.line(Color.BOLD.apply(row("KEY", "MODIFIED", "CREATED", "VERSION", "LEASE", "SIZE")));
@@ -72,7 +71,7 @@ final class KeyPrinter {
         return ExitCode.OK;
     }
 
-    /** The columns have a fixed width. There may be millions of keys, so their widest field is not known in time. */
+    /** Formats a row with fixed column widths, because millions of keys cannot be buffered to measure them. */
     private static String row(String key, String... fields) {
         StringBuilder line = new StringBuilder(128);
         for (int i = 0; i < COLUMN_WIDTHS.length; i++) {
@@ -86,16 +85,20 @@ final class KeyPrinter {
     /**
      * Prints a key, or its history, with values.
      *
-     * @param otherwise what else is known about the key if it does not exist
+     * @param deletedAt the revision at which the key was deleted, reported if the key does not exist
      */
-    ExitCode key(KeySource source, byte[] name, String otherwise, ValueOptions options)
+    ExitCode key(KeySource source, byte[] name, OptionalLong deletedAt, ValueOptions options)
             throws AgentException, CommandException {
-        // Wait for the whole answer, because it might be cut off.
+        // Buffer the response, because it may turn out to be truncated.
         List<InspectLine> lines = new ArrayList<>();
         if (!print(source, lines::add)) {
-            terminal.printError("no key " + KeyFormat.text(name) + " at revision "
-                    + source.head().revision() + otherwise);
-            return ExitCode.FAILED;
+            Notice notice = Notice.of("Key " + KeyFormat.text(name) + " does not exist at revision "
+                    + source.head().revision() + ".");
+            if (deletedAt.isPresent()) {
+                notice = notice.withDetail("The key was deleted at revision " + deletedAt.getAsLong()
+                        + ". Add --history to see its changes.");
+            }
+            throw new CommandException(ExitCode.FAILED, notice);
         }
         for (InspectLine line : lines) {
             EventView event = line.event();
@@ -108,8 +111,9 @@ final class KeyPrinter {
                     terminal.line("deleted at revision " + key.modRevision());
                 }
             } else if (key.size() == null) {
-                terminal.printError("the value is too large for the agent; use etcdctl get");
-                return ExitCode.FAILED;
+                throw new CommandException(
+                        ExitCode.FAILED,
+                        Notice.of("The value exceeds the agent's size limit. Use etcdctl get instead."));
             } else if (options.raw) {
                 byte[] value = value(key);
                 terminal.out().write(value, 0, value.length);
@@ -127,24 +131,24 @@ final class KeyPrinter {
                 + key.version() + prefixed(", lease ", key.lease()));
         byte[] value = value(key);
         KubernetesObject.of(value).ifPresent(object -> lines.add("  Kubernetes " + describe(object)));
-        lines.add("  value of " + valueSize(key) + " bytes:");
+        lines.add("  value (" + valueSize(key) + " bytes):");
         boolean complete = full || value.length <= MAX_VALUE_BYTES_SHOWN;
         lines.add(KeyFormat.text(complete ? value : Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)));
         if (!complete) {
-            lines.add("  (first " + MAX_VALUE_BYTES_SHOWN + " bytes; for all: --full)");
+            lines.add("  (truncated to " + MAX_VALUE_BYTES_SHOWN + " bytes; add --full to see the entire value)");
         }
         return lines;
     }
 
     /** Prints the sizes of prefixes as a tree. */
     ExitCode tables(KeySource source, byte[] prefix) throws AgentException, CommandException {
-        Table table = new Table("KEYS", "BYTES", "NEWEST", "PREFIX");
+        Table table = new Table("KEYS", "BYTES", "MODIFIED", "PREFIX");
         long[] keys = {0};
         print(source, line -> {
             TableView view = line.table();
             if (view != null) {
                 keys[0] += view.keys();
-                table.row(
+                table.addRow(
                         view.keys(),
                         FileSize.format(view.bytes()),
                         view.maxModRevision() == 0 ? "" : view.maxModRevision(),
@@ -166,7 +170,7 @@ final class KeyPrinter {
         return table.mergedTables() == null ? name : table.mergedTables() + " smaller prefixes in " + name;
     }
 
-    /** Prints the first leases with their keys, one on each line, and counts all of them. */
+    /** Prints a limited number of leases with their keys, followed by the totals. */
     ExitCode leases(KeySource source) throws AgentException, CommandException {
         if (!ctl.isJson()) {
             terminal.line(Color.BOLD.apply(LEASE_ROW_FORMAT.formatted("LEASE", "GRANTED", "REMAINING", "KEYS")));
@@ -195,7 +199,7 @@ final class KeyPrinter {
         private long withoutKeys;
         private long unknown;
 
-        /** Counts a lease, and returns whether to list it. */
+        /** Counts a lease, and returns whether it should be listed. */
         boolean add(LeaseView lease) {
             List<String> keys = lease.keys();
             if (keys == null) {
@@ -208,9 +212,9 @@ final class KeyPrinter {
             long total = withKeys + withoutKeys + unknown;
             boolean truncated = Math.max(unknown, Math.max(withKeys, withoutKeys)) > MAX_LEASES_SHOWN;
             return total + (total == 1 ? " lease: " : " leases: ") + withKeys + " with keys, " + withoutKeys
-                    + " without a key"
+                    + " without keys"
                     + (unknown == 0 ? "" : ", " + unknown + " unknown")
-                    + (truncated ? "; to list all of them, add: -o json" : "");
+                    + (truncated ? " (add -o json to list all)" : "");
         }
     }
 
@@ -229,10 +233,10 @@ final class KeyPrinter {
     }
 
     /**
-     * Prints a whole answer.
+     * Prints all lines of a source.
      *
-     * @param textPrinter prints a line between the head and the end; not used for JSON
-     * @return whether there was any such line
+     * @param textPrinter prints one data line; not used for JSON output
+     * @return whether there was at least one data line
      */
     private boolean print(KeySource source, Consumer<InspectLine> textPrinter) throws AgentException, CommandException {
         try (source) {
@@ -257,11 +261,11 @@ final class KeyPrinter {
         }
     }
 
-    /** Says that there are no keys, because headings alone might look like an answer that was cut off. */
+    /** Reports an empty result explicitly, because a header without rows could be mistaken for truncated output. */
     private void reportNoKeys(byte[] prefix, KeySource source) {
         if (!ctl.isJson()) {
-            terminal.printError("no keys" + (prefix.length == 0 ? "" : " with prefix " + KeyFormat.text(prefix))
-                    + " at revision " + source.head().revision());
+            terminal.printError("No keys" + (prefix.length == 0 ? "" : " with prefix " + KeyFormat.text(prefix))
+                    + " at revision " + source.head().revision() + ".");
         }
     }
 
@@ -269,18 +273,18 @@ final class KeyPrinter {
         return key.size() == null ? "?" : key.size().toString();
     }
 
-    /** Formats a key or a prefix, which answers have in base64. */
+    /** Formats a base64-encoded key or prefix. */
     static String text(String base64) {
         return KeyFormat.text(Base64.getDecoder().decode(base64));
     }
 
-    /** The part of the value that the agent has sent. */
+    /** Decodes the value, which the agent may have truncated or omitted. */
     static byte[] value(KeyView key) {
         String value = key.value();
         return value == null ? new byte[0] : Base64.getDecoder().decode(value);
     }
 
-    /** For example {@code apps/v1 Deployment default/web}. */
+    /** Returns a description such as {@code apps/v1 Deployment default/web}. */
     static String describe(KubernetesObject object) {
         String name = object.namespace().isEmpty() ? object.name() : object.namespace() + '/' + object.name();
         return object.apiVersion() + ' ' + object.kind() + ' ' + name;

@@ -11,10 +11,10 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * Data of etcd, from an agent or from a member's file. Both come as lines of the API, so they are printed alike.
+ * A stream of etcd data from an agent or a database file. Both use the line format of the API, so they are printed
+ * alike.
  *
- * @param warning a message for the operator; it is printed apart from the data, which may be redirected
- * @param onClose closes the source
+ * @param warning printed to standard error, because the data may be redirected
  */
 record KeySource(InspectHeader head, Optional<String> warning, LineReader lines, Runnable onClose)
         implements AutoCloseable {
@@ -22,30 +22,31 @@ record KeySource(InspectHeader head, Optional<String> warning, LineReader lines,
     @FunctionalInterface
     interface LineReader {
 
-        /** The next line. The last one has the end, or the problem that prevented the rest. */
+        /** Returns the next line. The last line is a trailer, or a problem if the data is incomplete. */
         InspectLine next() throws AgentException;
     }
 
     static KeySource fromAgent(DataStream response) {
         InspectHeader head = response.header();
         Optional<String> staleWarning = head.stale()
-                ? Optional.of("STALE: this is the data of member " + head.memberId()
+                ? Optional.of("Warning: Read from member " + head.memberId()
                         + (head.revision() == 0 ? "" : " at revision " + head.revision())
-                        + "; the cluster may have newer data")
+                        + " without quorum confirmation. The data may be stale.")
                 : Optional.empty();
         return new KeySource(head, staleWarning, response::next, response::close);
     }
 
     /**
+     * Creates a source for lines that were read from a database file.
+     *
      * @param inUse whether a running etcd has the file open
-     * @param corruption the problem with which the lines end if part of the file cannot be read
+     * @param corruption the final line if part of the file is unreadable
      */
     static KeySource fromFile(long revision, boolean inUse, Stream<InspectLine> lines, Optional<Problem> corruption) {
-        String inUseWarning =
-                "etcd is using this file; this is revision " + revision + ", and the newest writes may be missing";
+        String inUseWarning = "Warning: etcd is using this file. Writes after revision " + revision + " are not shown.";
         Iterator<InspectLine> iterator = lines.iterator();
         long[] count = {0};
-        // The file does not say which of its members it belongs to.
+        // A database file does not record which member owns it.
         return new KeySource(
                 new InspectHeader("", "", revision, true),
                 inUse ? Optional.of(inUseWarning) : Optional.empty(),

@@ -8,27 +8,28 @@ import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.LockView.HolderView;
-import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The commands for the restart lock, and for the disruption record, which says which member is down on purpose. */
+/** The commands for the restart lock and the disruption record. */
 final class LockCommands {
 
     private LockCommands() {}
 
     @Command(
             name = "lock",
-            description = "Show the restart lock and any member that is down on purpose",
+            description = "Show the restart lock and any member under maintenance",
             footer = {
                 "  etcd-agentctl lock",
                 "",
@@ -46,11 +47,10 @@ final class LockCommands {
     @Command(
             name = "unlock",
             description = {
-                "Remove a leftover record that blocks restarts (last resort)",
-                "A disruption record says that a member is down on purpose. While it exists, no agent stops another"
-                        + " member. The agent that created the record removes it once its member is healthy. First run"
-                        + " unlock without OPERATION: it shows what to do. The exit status is then 2 if there is a"
-                        + " record."
+                "Remove a stale disruption record (last resort)",
+                "A disruption record marks a member as down for maintenance. While it exists, no agent stops another"
+                        + " member. The agent that created the record removes it once its member is healthy. Run"
+                        + " unlock without OPERATION first to see the options. In that form, the exit status is 2 if a record exists."
             },
             footer = {
                 "  etcd-agentctl unlock",
@@ -69,8 +69,9 @@ final class LockCommands {
 
         @Option(
                 names = "--force",
-                description = "Remove the record of another host; use only if that host is gone for good: if its agent"
-                        + " is still running, two members could go down at once")
+                description =
+                        "Remove another host's record. Use this only if that host is permanently lost: if its agent"
+                                + " is still running, two members could go down at once")
         private boolean force;
 
         @Override
@@ -82,12 +83,12 @@ final class LockCommands {
             }
             UnlockRequest request = new UnlockRequest(operation, reason.require("unlock"), force);
             if (force && ctl.terminal().interactive() && !confirmRemoval(ctl, operation)) {
-                ctl.terminal().printError("wrong ID; nothing was done");
+                ctl.terminal().printError("The operation ID does not match. Nothing was changed.");
                 return ExitCode.FAILED;
             }
             return ctl.print(ctl.request(agent -> agent.unlock(request)), lock -> {
                 List<String> lines = new ArrayList<>();
-                lines.add(Color.GREEN.apply("removed the disruption record of operation " + request.operation()));
+                lines.add(Color.GREEN.apply("Removed the disruption record of operation " + request.operation() + "."));
                 lines.addAll(lines(lock));
                 return lines;
             });
@@ -97,28 +98,30 @@ final class LockCommands {
                 throws AgentException, CommandException, IOException {
             Terminal terminal = ctl.terminal();
             disruption(ctl.agent().lock()).forEach(terminal::printError);
-            return terminal.prompt(
-                            "If that host is still running, two members could go down at once. Type the operation"
-                                    + " ID to remove the record:")
-                    .filter(operation::equals)
-                    .isPresent();
+            Optional<String> input = terminal.prompt(
+                    "If that host is still running, two members could go down at once. Type the operation ID to remove the record:");
+            return input.isPresent() && input.get().equals(operation);
         }
 
         private static List<String> describeOptions(LockView lock) {
-            List<String> lines = new ArrayList<>(disruption(lock));
             DisruptionView record = lock.disruption();
             if (record == null) {
-                lines.add("nothing to unlock");
-                return lines;
+                return List.of("Nothing to unlock: there is no disruption record.");
             }
             String host = record.host();
             String unlock = "etcd-agentctl unlock " + record.operation();
+            List<NextStep> steps = new ArrayList<>(releaseSteps(record));
             if (!record.kind().needsExplicitStart()) {
-                lines.add("its agent removes the record when the member is healthy; to check, on " + host
-                        + ": etcd-agentctl status");
+                steps.add(new NextStep(
+                        "The record is removed once the member is healthy. To check, on " + host,
+                        "etcd-agentctl status"));
             }
-            lines.add("if the member is healthy but the record remains, on " + host + ": " + unlock + " --reason TEXT");
-            lines.add("if " + host + " is gone for good, on any node: " + unlock + " --force --reason TEXT");
+            steps.add(new NextStep(
+                    "If the member is healthy but the record remains, on " + host, unlock + " --reason TEXT"));
+            steps.add(new NextStep(
+                    "If " + host + " is permanently lost, on any node", unlock + " --force --reason TEXT"));
+            List<String> lines = new ArrayList<>(disruption(record));
+            lines.addAll(NoticeLayout.nextSteps(steps));
             return lines;
         }
     }
@@ -127,54 +130,65 @@ final class LockCommands {
         List<String> lines = new ArrayList<>();
         HolderView holder = lock.holder();
         if (holder == null) {
-            lines.add("the restart lock is " + Color.GREEN.apply("free"));
+            lines.add("The restart lock is " + Color.GREEN.apply("free") + ".");
         } else {
-            lines.add("the restart lock is " + Color.YELLOW.apply("held") + ": " + describe(holder));
-            lines.add("  key " + holder.key() + prefixed(", lease ", holder.lease()));
+            lines.add("The restart lock is " + Color.YELLOW.apply("held") + " by " + describe(holder));
+            lines.add("  Key " + holder.key() + prefixed(", lease ", holder.lease()));
         }
         int position = 1;
         for (HolderView waiter : lock.queue()) {
-            lines.add("  " + position++ + ". in the queue: " + describe(waiter));
+            lines.add("  Waiting (" + position++ + "): " + describe(waiter));
         }
         lines.addAll(disruption(lock));
+        DisruptionView record = lock.disruption();
+        if (record != null) {
+            lines.addAll(NoticeLayout.nextSteps(releaseSteps(record)));
+        }
         return lines;
     }
 
-    /** The description by the agent says which member, where, since when, who requested it and why. */
     private static String describe(HolderView holder) {
         return holder.description() + prefixed(", operation ", holder.operation());
     }
 
     private static List<String> disruption(LockView lock) {
         DisruptionView disruption = lock.disruption();
-        return disruption == null ? List.of("no member is down on purpose") : disruption(disruption);
+        return disruption == null ? List.of("No member is under maintenance.") : disruption(disruption);
     }
 
     /**
-     * Describes the member that is down on purpose. The record is written before etcd is stopped, and removed after
-     * etcd is back. So for a member that is not kept down, it is only known that it may be down, or may not answer
-     * while its file is rewritten.
+     * Formats a disruption record. The record is written before etcd is stopped and removed after etcd is back, so only a completed stop implies that the member is down.
      */
     static List<String> disruption(DisruptionView record) {
         String state = switch (record.kind()) {
-            case STOP -> record.phase() == Phase.HOOK ? "is down on purpose" : "may be down on purpose";
-            case RESTART, START, REBOOT_LOCK -> "may be down on purpose";
+            case STOP ->
+                record.phase() == Phase.HOOK ? "is stopped for maintenance" : "is being stopped for maintenance";
+            case RESTART -> "is being restarted";
+            case START -> "is being started";
+            case REBOOT_LOCK -> "may be down for a reboot";
             case RECOVER, REBUILD -> "is being replaced";
-            case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not answer";
+            case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not respond";
         };
-        List<String> lines = new ArrayList<>();
-        lines.add(Color.YELLOW.apply(member(record.memberName(), record.memberId())) + " on " + record.host() + ' '
-                + state + ": " + record.kind().wireName() + ", phase "
-                + record.phase().wireName() + ", since "
-                + record.since());
-        lines.add("  operation " + record.operation() + ", requested by " + record.requestedBy()
-                + prefixed(", reason: ", record.reason()) + ", token " + Long.toUnsignedString(record.token()));
-        if (record.kind() == OperationKind.STOP) {
-            lines.add("  to start it, on " + record.host() + ": etcd-agentctl start");
-        }
-        if (record.kind() == OperationKind.REBOOT_LOCK) {
-            lines.add("  to release it without a reboot, on " + record.host() + ": etcd-agentctl reboot-lock release");
-        }
-        return lines;
+        // The phase of a stop or a reboot lock does not advance while the member is down.
+        String phase = record.kind().needsExplicitStart()
+                ? ""
+                : ", phase " + record.phase().wireName();
+        return List.of(
+                Color.YELLOW.apply(member(record.memberName(), record.memberId())) + " on " + record.host() + ' '
+                        + state + " (since " + record.since() + phase + ")",
+                "  Operation " + record.operation() + ", token " + Long.toUnsignedString(record.token())
+                        + ", requested by " + record.requestedBy() + prefixed(", reason: ", record.reason()));
+    }
+
+    /** Returns the command that ends a stop or a reboot lock. Other disruptions end automatically. */
+    static List<NextStep> releaseSteps(DisruptionView record) {
+        return switch (record.kind()) {
+            case STOP -> List.of(new NextStep("To end the maintenance, on " + record.host(), "etcd-agentctl start"));
+            case REBOOT_LOCK ->
+                List.of(new NextStep(
+                        "To release the lock without a reboot, on " + record.host(),
+                        "etcd-agentctl reboot-lock release"));
+            default -> List.of();
+        };
     }
 }

@@ -7,11 +7,13 @@ import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_OPTION_LIST
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_OPTION_LIST_HEADING;
 
 import io.etcdagent.ctl.HealthCommands.HealthCommand;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.StandardOutput;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
-import io.etcdagent.protocol.client.AgentProtocolException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
@@ -30,7 +32,6 @@ import java.util.Set;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.jspecify.annotations.Nullable;
 import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -42,19 +43,20 @@ import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.TypeConversionException;
 import picocli.CommandLine.UnmatchedArgumentException;
 
-/** The program {@code etcd-agentctl}: lists the commands, runs one, and explains failures. */
+/** The entry point of {@code etcd-agentctl}. Parses the command line, runs the command, and reports failures. */
 public final class Main {
 
-    /** All commands in the order in which help shows them. {@link #commandLine} creates those that it needs. */
+    /** All commands, in the order of the help text. */
     static final Map<String, Supplier<Object>> COMMANDS = commands();
 
-    /** The headings in the list of commands, each by the first command below it. */
+    /** The group headings in the help text, keyed by the first command of each group. */
     private static final Map<String, String> GROUPS =
             Map.of("health", "Inspect", "restart", "Restart and repair", "keys", "Data", "db", "Without an agent");
 
     private static final Path DEFAULT_SOCKET = Path.of("/run/etcd-agent/agent.sock");
     private static final Pattern DURATION = Pattern.compile("(\\d{1,6}(?:\\.\\d{1,3})?)(ms|s|m|)");
     private static final int BAD_REQUEST = 400;
+    private static final String ERROR_PREFIX = "etcd-agentctl: ";
 
     private final EtcdAgentCtl ctl;
 
@@ -70,21 +72,23 @@ public final class Main {
                 run(terminal, socket.isEmpty() ? DEFAULT_SOCKET : Path.of(socket), InstantSource.system(), arguments);
         terminal.out().flush();
         Optional<String> writeError = output.writeError();
-        writeError.ifPresent(reason -> terminal.printError("etcd-agentctl: the output is incomplete: " + reason));
+        writeError.ifPresent(reason -> terminal.printError(ERROR_PREFIX + "The output is incomplete: " + reason));
         System.exit(writeError.isPresent() ? ExitCode.FAILED.code() : code);
     }
 
     /**
-     * Runs a command line. It creates only the commands that the line can mean, because creating all of them takes
-     * longer than asking the agent. If it names none, as for help or after a typing error, all are created.
+     * Runs a command line and returns the exit status.
+     *
+     * <p>Only the commands that appear in the arguments are instantiated, because building the full command tree takes
+     * longer than a typical request. If none appears, as for help or a typo, all are instantiated.
      */
     static int run(Terminal terminal, Path defaultSocket, InstantSource clock, String... arguments) {
-        List<String> words = List.of(arguments);
+        List<String> argumentList = List.of(arguments);
         List<String> namedCommands =
-                COMMANDS.keySet().stream().filter(words::contains).toList();
-        boolean all = namedCommands.isEmpty() && !words.contains("--version");
+                COMMANDS.keySet().stream().filter(argumentList::contains).toList();
+        boolean needsAllCommands = namedCommands.isEmpty() && !argumentList.contains("--version");
         return new Main(new EtcdAgentCtl(terminal, defaultSocket, clock))
-                .commandLine(all ? COMMANDS.keySet() : namedCommands)
+                .commandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands)
                 .execute(arguments);
     }
 
@@ -137,10 +141,15 @@ public final class Main {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) {
-            CommandLine all = new Main(ctl).commandLine(COMMANDS.keySet());
-            ctl.terminal().out().println(AutoComplete.bash(all.getCommandName(), all));
+            CommandLine root = commandTree(ctl);
+            ctl.terminal().out().println(AutoComplete.bash(root.getCommandName(), root));
             return ExitCode.OK;
         }
+    }
+
+    /** Returns the root command with all subcommands. */
+    static CommandLine commandTree(EtcdAgentCtl ctl) {
+        return new Main(ctl).commandLine(COMMANDS.keySet());
     }
 
     private CommandLine commandLine(Collection<String> names) {
@@ -159,7 +168,7 @@ public final class Main {
                 .setParameterExceptionHandler((e, arguments) -> report(e));
     }
 
-    /** Explains the shared options only in the top-level help, and groups the commands there. */
+    /** Lists the global options only in the top-level help, and groups the commands there. */
     private static void shortenHelp(CommandLine line) {
         Set<String> sharedOptions = line.getCommandSpec().optionsMap().keySet();
         Map<String, IHelpSectionRenderer> sections = new HashMap<>(line.getHelpSectionMap());
@@ -176,7 +185,7 @@ public final class Main {
                 .filter(option -> !sharedOptions.contains(option.names()[0]))
                 .toList();
         return (options.isEmpty() ? "" : "\nOptions:\n" + help.optionListExcludingGroups(options))
-                + "\nFor options shared by all commands: etcd-agentctl --help\n";
+                + "\nFor global options, see etcd-agentctl --help\n";
     }
 
     private static String groupedCommands(Help help) {
@@ -192,11 +201,11 @@ public final class Main {
         return lines.toString();
     }
 
-    /** A length of time as operators write it: {@code 5} or {@code 2.5s} (seconds), {@code 500ms}, {@code 2m}. */
+    /** Parses a duration such as {@code 2.5s}, {@code 500ms} or {@code 2m}. The default unit is seconds. */
     private static Duration parseDuration(String text) {
         Matcher matcher = DURATION.matcher(text);
         if (!matcher.matches()) {
-            throw new TypeConversionException("'" + text + "' is not a duration; use 5s, 500ms or 2m");
+            throw new TypeConversionException("'" + text + "' is not a duration such as 5s, 500ms or 2m");
         }
         double millisPerUnit = switch (matcher.group(2)) {
             case "ms" -> 1;
@@ -211,6 +220,12 @@ public final class Main {
         if (help != null) {
             return help;
         }
+        if (!parseResult.hasSubcommand()) {
+            // No command is still a usage error for scripts, but a user is best served by the help text.
+            CommandLine root = parseResult.commandSpec().commandLine();
+            root.usage(root.getOut());
+            return ExitCode.USAGE.code();
+        }
         ctl.setParseResult(parseResult);
         List<CommandLine> path = parseResult.asCommandLineList();
         CommandLine line = path.get(path.size() - 1);
@@ -219,7 +234,7 @@ public final class Main {
         }
         try {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC && !(command instanceof HealthCommand)) {
-                throw CommandException.usage("-o classic works only with health");
+                throw CommandException.usage("-o classic is supported only by the health command.");
             }
             return command.run(ctl).code();
         } catch (CommandException e) {
@@ -227,82 +242,84 @@ public final class Main {
         } catch (AgentException e) {
             return report(e, command).code();
         } catch (Exception e) {
-            say("internal error; this is a bug, please report it with these lines:");
             StringWriter trace = new StringWriter();
             e.printStackTrace(new PrintWriter(trace));
-            trace.toString().lines().forEach(this::hint);
+            printError(new Notice(
+                    "Internal error. Please report this bug with the following stack trace.",
+                    trace.toString().lines().toList(),
+                    List.of()));
             return ExitCode.FAILED.code();
         }
     }
 
     private int report(ParameterException e) {
         CommandLine line = e.getCommandLine();
-        Set<String> words = line.getSubcommands().keySet();
-        if (e instanceof UnmatchedArgumentException unmatched
-                && line.getParent() != null
-                && !words.isEmpty()
-                && !unmatched.isUnknownOption()) {
-            say("unknown subcommand '" + unmatched.getUnmatched().get(0) + "'; there are: " + String.join(", ", words));
-        } else {
-            say(e.getMessage());
-            UnmatchedArgumentException.printSuggestions(e, line.getErr());
+        Set<String> subcommands = line.getSubcommands().keySet();
+        Notice notice = Notice.of(String.valueOf(e.getMessage()));
+        if (e instanceof UnmatchedArgumentException unmatched) {
+            if (line.getParent() != null && !subcommands.isEmpty() && !unmatched.isUnknownOption()) {
+                notice = Notice.of("Unknown subcommand '"
+                        + unmatched.getUnmatched().get(0) + "'. Valid subcommands: " + String.join(", ", subcommands));
+            } else if (!unmatched.getSuggestions().isEmpty()) {
+                notice = notice.withDetail("Possible matches: " + String.join(", ", unmatched.getSuggestions()));
+            }
         }
-        seeHelp(line);
+        printError(withHelpStep(notice, line));
         return ExitCode.USAGE.code();
     }
 
-    private ExitCode report(CommandException failure, CommandLine line) {
-        if (failure.exitCode() != ExitCode.OK) {
-            say(failure.getMessage());
+    private ExitCode report(CommandException e, CommandLine line) {
+        switch (e.exitCode()) {
+            case OK -> {}
+            case REFUSED -> printRefusal(e.notice(), e.gates());
+            case USAGE -> printError(e.notice().next().isEmpty() ? withHelpStep(e.notice(), line) : e.notice());
+            default -> printError(e.notice());
         }
-        if (failure.exitCode() == ExitCode.USAGE) {
-            seeHelp(line);
-        }
-        if (!failure.next().isEmpty()) {
-            hint(failure.next());
-        }
-        return failure.exitCode();
+        return e.exitCode();
     }
 
-    private ExitCode report(AgentException failure, Subcommand command) {
-        say(failure.getMessage());
-        ExitCode code = ExitCode.UNREACHABLE;
-        if (failure instanceof AgentUnreachableException unreachable) {
-            unreachable.notice().details().forEach(this::hint);
-            unreachable.notice().next().forEach(step -> hint(step.text()));
-        } else if (failure instanceof AgentProtocolException) {
-            hint("Check that this is the agent's socket or address, and that etcd-agent has the same version as"
-                    + " etcd-agentctl: etcd-agentctl --version");
-        } else if (failure instanceof AgentProblemException problem) {
-            GatesCommand.notOpen(problem.gates()).forEach(this::hint);
-            ctl.retryHint(problem.gates()).ifPresent(this::hint);
-            code = code(problem);
+    private ExitCode report(AgentException e, Subcommand command) {
+        Notice notice = notice(e);
+        notice = command.nextStep(e).map(notice::withNext).orElse(notice);
+        if (!(e instanceof AgentProblemException problem)) {
+            printError(notice);
+            return ExitCode.UNREACHABLE;
         }
-        command.next(failure).ifPresent(this::hint);
-        return code;
-    }
-
-    private static ExitCode code(AgentProblemException problem) {
         if (!problem.gates().isEmpty()) {
+            printRefusal(ctl.withRetryStep(notice, problem.gates()), problem.gates());
             return ExitCode.REFUSED;
         }
+        printError(notice);
         return switch (problem.kind()) {
             case DENIED_BY_ETCD -> ExitCode.REFUSED;
-            // Other problems with the status 503 say nothing about etcd. The agent may just be too busy.
+            // Other 503 problems say nothing about etcd. The agent may just be overloaded.
             case UNAVAILABLE, NOT_READY -> ExitCode.UNAVAILABLE;
             default -> problem.problem().status() == BAD_REQUEST ? ExitCode.USAGE : ExitCode.FAILED;
         };
     }
 
-    private void say(@Nullable String sentence) {
-        ctl.terminal().printError("etcd-agentctl: " + sentence);
+    private static Notice notice(AgentException e) {
+        if (e instanceof AgentProblemException problem) {
+            return EtcdAgentCtl.notice(problem.problem());
+        }
+        if (e instanceof AgentUnreachableException unreachable) {
+            return unreachable.notice();
+        }
+        return Notice.of(String.valueOf(e.getMessage()))
+                .withDetail(
+                        "Check the socket or address, and that etcd-agent and etcd-agentctl have the same version.");
     }
 
-    private void hint(String line) {
-        ctl.terminal().printError("  " + line);
+    private static Notice withHelpStep(Notice notice, CommandLine line) {
+        return notice.withNext("For usage, see", line.getCommandSpec().qualifiedName() + " --help");
     }
 
-    private void seeHelp(CommandLine line) {
-        hint("see: " + line.getCommandSpec().qualifiedName() + " --help");
+    private void printRefusal(Notice notice, List<GateView> gates) {
+        NoticeLayout.format(notice, Color.YELLOW, gates).forEach(ctl.terminal()::printError);
+    }
+
+    private void printError(Notice notice) {
+        Notice prefixed = new Notice(ERROR_PREFIX + notice.summary(), notice.details(), notice.next());
+        NoticeLayout.format(prefixed, Color.PLAIN).forEach(ctl.terminal()::printError);
     }
 }

@@ -12,19 +12,21 @@ final class RequestOptions {
 
     static final class ReasonOption {
 
-        @Option(names = "--reason", paramLabel = "TEXT", description = "Reason, for other operators and the audit log")
+        @Option(
+                names = "--reason",
+                paramLabel = "TEXT",
+                description = "Reason, shown to other operators and written to the audit log")
         private @Nullable String reason;
 
-        /** The reason as it was given, even if it is empty. */
         @Nullable
         String text() {
             return reason;
         }
 
-        /** The reason, for an option that needs one. */
+        /** Returns the reason, which the given command or option requires. */
         String require(String requiredBy) throws CommandException {
             if (reason == null || reason.isBlank()) {
-                throw CommandException.usage(requiredBy + " needs --reason TEXT, for the audit log; nothing was done");
+                throw CommandException.usage(requiredBy + " requires --reason TEXT for the audit log.");
             }
             return reason;
         }
@@ -35,43 +37,43 @@ final class RequestOptions {
         @Option(
                 names = "--settle",
                 paramLabel = "DURATION",
-                description = "How long a member must stay healthy to count as started (default: 2s)")
+                description = "How long a member must stay healthy after its start (default: 2s)")
         private @Nullable Duration settle;
 
-        /** In seconds, as the API takes it; null to leave it to the agent. */
+        /** Returns the settle time in seconds, or null for the agent's default. */
         @Nullable
         Double seconds() {
             return settle == null ? null : settle.toMillis() / 1000.0;
         }
     }
 
-    /** What to do on a host while its etcd is down. */
+    /** The options that select the hook to run while etcd is stopped. */
     static final class HookOptions {
 
         @Option(
                 names = "--hook",
                 paramLabel = "NAME",
-                description = "Run the executable /etc/etcd-agent/hooks.d/NAME as root while etcd is down; if it"
-                        + " fails, etcd is started anyway, but the restart counts as failed")
+                description = "Run /etc/etcd-agent/hooks.d/NAME as root while etcd is stopped. If the hook"
+                        + " fails, etcd is still started, but the restart is reported as failed")
         private @Nullable String hook;
 
         @Option(
                 names = "--reboot",
-                description = "Reboot the host while etcd is down (no --hook); root must allow it: see REBOOTS in"
-                        + " etcd-agent(8)")
+                description =
+                        "Reboot the host while etcd is stopped, instead of running a --hook. Must be enabled by root (see REBOOTS in etcd-agent(8))")
         private boolean reboot;
 
         @Option(names = "--if-required", description = "With --reboot: do nothing if the host needs no reboot")
         private boolean ifRequired;
 
-        /** The name of the step; null if etcd is only restarted. */
+        /** Returns the name of the hook, or null for a plain restart. */
         @Nullable
         String name() throws CommandException {
             if (reboot && hook != null) {
-                throw CommandException.usage("--hook and --reboot cannot be used together");
+                throw CommandException.usage("--hook and --reboot cannot be used together.");
             }
             if (ifRequired && !reboot) {
-                throw CommandException.usage("--if-required needs --reboot");
+                throw CommandException.usage("--if-required requires --reboot.");
             }
             if (!reboot) {
                 return hook;

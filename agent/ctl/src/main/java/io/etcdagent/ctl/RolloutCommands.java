@@ -6,6 +6,7 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.LiveScreen;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -15,7 +16,6 @@ import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.util.List;
-import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
@@ -26,7 +26,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** The commands for rollouts, which restart or defragment the members one at a time. The agents carry them out. */
+/** The commands for rollouts, in which the agents restart or defragment the members one at a time. */
 final class RolloutCommands {
 
     private RolloutCommands() {}
@@ -35,9 +35,8 @@ final class RolloutCommands {
             name = "rolling-restart",
             description = {
                 "Restart all members, or reboot their hosts, one at a time",
-                "The leader is restarted last. A failure pauses the rolling restart. The agents do the work, and this"
-                        + " command only watches: Ctrl-C does not stop it. To pause or abort it: etcd-agentctl rollout"
-                        + " pause (or abort)"
+                "The leader is restarted last. A failure pauses the rolling restart. The agents do the work and this"
+                        + " command only watches, so Ctrl-C does not stop it. Use etcd-agentctl rollout pause or abort instead."
             },
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",
@@ -66,20 +65,21 @@ final class RolloutCommands {
                 names = "--failure-budget",
                 paramLabel = "N",
                 defaultValue = "0",
-                description = "How many failed members to tolerate before pausing (default: 0)")
+                description = "Number of failed members to tolerate before pausing (default: 0)")
         private int failureBudget;
 
         @Option(
                 names = "--window",
                 paramLabel = "WINDOW",
-                description = "Restart members only in this window: '02:00-05:00' (daily, local time) or 'Sat"
-                        + " 02:00-05:00 UTC'; the rest wait for the next one")
+                description =
+                        "Restart members only during this maintenance window: '02:00-05:00' (daily, local time) or 'Sat"
+                                + " 02:00-05:00 UTC'. Remaining members wait for the next window")
         private @Nullable String window;
 
-        @Option(names = "--dry-run", description = "Show the plan and the gates, but change nothing")
+        @Option(names = "--dry-run", description = "Show the plan without changing anything")
         private boolean dryRun;
 
-        @Option(names = "--detach", description = "Return as soon as it has started")
+        @Option(names = "--detach", description = "Return as soon as the rollout has started")
         private boolean detach;
 
         @Option(
@@ -97,7 +97,7 @@ final class RolloutCommands {
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
             if (dryRun && detach) {
-                throw usage("--detach and --dry-run cannot be used together");
+                throw usage("--detach and --dry-run cannot be used together.");
             }
             RolloutRequest request = RolloutRequest.of(RolloutKind.RESTART)
                     .withReason(reason.text())
@@ -111,7 +111,7 @@ final class RolloutCommands {
             return start(ctl, request, yes, detach);
         }
 
-        /** Null for all members. */
+        /** Returns the selected members, or null for all members. */
         private @Nullable List<String> members() throws CommandException {
             if (members == null) {
                 return null;
@@ -120,7 +120,7 @@ final class RolloutCommands {
             List<String> names =
                     Stream.of(members.split(",", -1)).map(String::strip).toList();
             if (names.contains("")) {
-                throw usage("--members contains an empty name; use for example --members etcd-1,etcd-2");
+                throw usage("--members contains an empty name. Example: --members etcd-1,etcd-2");
             }
             return names;
         }
@@ -154,13 +154,16 @@ final class RolloutCommands {
 
     @Command(
             name = "status",
-            description = "Show the current or last rollout",
+            description = "Show the current or latest rollout",
             footer = "  etcd-agentctl rollout status")
     static final class RolloutStatusCommand extends RolloutCommand {}
 
     @Command(
             name = "watch",
-            description = {"Follow the rollout until it ends or pauses", "The exit status is 0 only if it succeeded."},
+            description = {
+                "Follow the rollout until it finishes or is paused",
+                "The exit status is 0 only if it succeeded."
+            },
             footer = "  etcd-agentctl rollout watch")
     static final class RolloutWatchCommand implements Subcommand {
 
@@ -170,7 +173,10 @@ final class RolloutCommands {
         }
     }
 
-    /** Changes the rollout that it has seen, and never one that has replaced it meanwhile. */
+    /**
+     * The base class of commands that change a rollout. Sends the rollout ID, so that a newer rollout is never changed
+     * by accident.
+     */
     abstract static class RolloutChangeCommand implements Subcommand {
 
         @Mixin
@@ -200,7 +206,7 @@ final class RolloutCommands {
 
     @Command(
             name = "resume",
-            description = "Continue a paused rollout and retry members that failed",
+            description = "Resume a paused rollout and retry failed members",
             footer = "  etcd-agentctl rollout resume")
     static final class RolloutResumeCommand extends RolloutChangeCommand {
 
@@ -212,7 +218,7 @@ final class RolloutCommands {
 
     @Command(
             name = "abort",
-            description = "Abort the rollout for good once the current member is back up",
+            description = "Abort the rollout once the current member is back up",
             footer = "  etcd-agentctl rollout abort --reason 'wrong certificates'")
     static final class RolloutAbortCommand extends RolloutChangeCommand {
 
@@ -224,7 +230,7 @@ final class RolloutCommands {
 
     @Command(
             name = "history",
-            description = "List the last ten rollouts, newest first",
+            description = "List the last 10 rollouts, latest first",
             footer = "  etcd-agentctl rollout history")
     static final class RolloutHistoryCommand implements Subcommand {
 
@@ -239,22 +245,21 @@ final class RolloutCommands {
     }
 
     /**
-     * Starts a rollout and watches it. First shows the plan and asks for confirmation, unless {@code yes} is set. For a
-     * dry run, shows only the plan.
+     * Starts a rollout and watches it. Shows the plan and asks for confirmation first, unless {@code confirmed} is set.
+     * A dry run only shows the plan.
      */
-    static ExitCode start(EtcdAgentCtl ctl, RolloutRequest request, boolean yes, boolean detach)
+    static ExitCode start(EtcdAgentCtl ctl, RolloutRequest request, boolean confirmed, boolean detach)
             throws AgentException, CommandException, IOException, InterruptedException {
         if (request.dryRun()) {
             return plan(ctl, request);
         }
-        if (!yes) {
+        if (!confirmed) {
             ctl.requireInteractive();
             if (plan(ctl, request.withDryRun(true)) != ExitCode.OK) {
                 return ExitCode.REFUSED;
             }
-            if (!ctl.terminal().confirm("Start it?")) {
-                ctl.terminal().printError("nothing was started");
-                return ExitCode.FAILED;
+            if (!ctl.terminal().confirm("Start the rollout?")) {
+                return ctl.reportNotConfirmed();
             }
         }
         RolloutView started = request(ctl, request);
@@ -273,7 +278,7 @@ final class RolloutCommands {
                 agent -> agent.startRollout(request, UUID.randomUUID().toString()));
     }
 
-    /** Shows the progress of a rollout until it ends or is paused. */
+    /** Shows the progress of a rollout until it finishes or is paused. */
     private static ExitCode watch(EtcdAgentCtl ctl, RolloutView started)
             throws AgentException, CommandException, InterruptedException {
         Terminal terminal = ctl.terminal();
@@ -281,27 +286,27 @@ final class RolloutCommands {
         if (ctl.isJson()) {
             result = follow(ctl, started, rollout -> terminal.print(ctl.toJsonLine(rollout)), terminal::printError);
         } else if (terminal.tty()) {
-            // One line for each member, which is redrawn in place.
+            // One line per member, redrawn in place.
             try (LiveScreen screen = new LiveScreen(terminal)) {
                 result = follow(
                         ctl,
                         started,
                         rollout -> screen.show(() -> RolloutText.frame(rollout, ctl.now())),
-                        note -> screen.showNotice(Color.YELLOW.apply(note)));
+                        message -> screen.showNotice(Color.YELLOW.apply(message)));
             }
         } else {
-            AtomicReference<Optional<RolloutView>> previous = new AtomicReference<>(Optional.empty());
+            AtomicReference<@Nullable RolloutView> previous = new AtomicReference<>();
             result = follow(
                     ctl,
                     started,
-                    rollout -> terminal.print(
-                            RolloutText.changes(previous.getAndSet(Optional.of(rollout)), rollout, ctl.now())),
+                    rollout -> terminal.print(RolloutText.changes(previous.getAndSet(rollout), rollout, ctl.now())),
                     terminal::printError);
         }
         if (!result.id().equals(started.id())) {
-            terminal.printError("another rollout, " + result.id() + ", replaced " + started.id() + "; to see how "
-                    + started.id() + " ended: etcd-agentctl rollout history");
-            return ExitCode.FAILED;
+            throw new CommandException(
+                    ExitCode.FAILED,
+                    Notice.of("Rollout " + started.id() + " has finished and was replaced by " + result.id() + ".")
+                            .withNext("To see its result", "etcd-agentctl rollout history"));
         }
         if (!ctl.isJson()) {
             terminal.print(RolloutText.result(result));
@@ -313,9 +318,8 @@ final class RolloutCommands {
             EtcdAgentCtl ctl, RolloutView started, Consumer<RolloutView> listener, Consumer<String> statusListener)
             throws AgentException, CommandException, InterruptedException {
         AgentClient agent = ctl.agent();
-        String interruptNotice = "The " + RolloutText.name(started.kind())
-                + " continues without this command; to watch: etcd-agentctl rollout watch"
-                + (started.state() == RolloutState.RUNNING ? "; to pause: etcd-agentctl rollout pause" : "");
+        Notice interruptNotice =
+                new Notice("The rollout continues in the background.", List.of(), RolloutText.controlSteps(started));
         return new EventFollower<RolloutView>(
                         () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
                         rollout -> rollout.isIdle() || !rollout.id().equals(started.id()),

@@ -6,7 +6,10 @@ import static io.etcdagent.ctl.terminal.Text.prefixed;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Text;
+import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
@@ -21,85 +24,82 @@ import java.math.BigDecimal;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
+import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
-/** Describes a rollout: its state, its changes, its result, and the commands that can follow. */
+/** Formats the state, progress and result of a rollout. */
 final class RolloutText {
 
     private RolloutText() {}
 
-    /** Describes a rollout or a plan completely, with the next commands. */
+    /** Formats a rollout or a plan in full. */
     static List<String> lines(RolloutView rollout, Instant now) {
-        List<String> lines = new ArrayList<>();
-        lines.add(headline(rollout));
-        lines.addAll(pause(rollout));
-        lines.add("  " + request(rollout));
+        List<String> lines = new ArrayList<>(summary(rollout));
+        if (rollout.state() != RolloutState.PLANNED) {
+            lines.add("  " + request(rollout));
+        }
         lines.addAll(members(rollout, now));
         if (!rollout.gates().isEmpty()) {
-            lines.add("gates on this node (each member checks its own before its turn):");
-            lines.addAll(GatesCommand.all(rollout.gates()));
+            lines.add("Gates on this node (each member checks them again before it is stopped):");
+            lines.addAll(NoticeLayout.allGates(rollout.gates()));
         }
         lines.addAll(footer(rollout));
         return lines;
     }
 
-    /** A short description for other commands, of a rollout that is running or paused. */
+    /** Formats the state and progress of a rollout, without its members. */
     static List<String> summary(RolloutView rollout) {
-        List<String> lines = new ArrayList<>();
-        lines.add(state(rollout) + ": " + progress(rollout));
-        lines.addAll(pause(rollout));
-        lines.add("  details: etcd-agentctl rollout");
-        return lines;
+        Notice notice = Objects.requireNonNullElse(
+                rollout.notice(),
+                Notice.of(title(rollout) + ": " + rollout.state().wireName()));
+        Notice summary = new Notice(notice.summary(), notice.details(), List.of());
+        // The summary of a successful rollout already has the counts.
+        if (rollout.state() != RolloutState.PLANNED && rollout.state() != RolloutState.SUCCEEDED) {
+            summary = summary.withDetail(progress(rollout));
+        }
+        return NoticeLayout.format(summary, color(rollout.state()));
     }
 
-    /**
-     * The part that is redrawn while a rollout is watched. Once the rollout is at rest, {@link #result} follows, which
-     * also describes a pause.
-     */
+    /** Formats the part of the screen that is redrawn while a rollout is watched. {@link #result} follows once it is idle. */
     static List<String> frame(RolloutView rollout, Instant now) {
-        List<String> lines = new ArrayList<>();
-        lines.add(headline(rollout));
-        if (!rollout.isIdle()) {
-            lines.addAll(pause(rollout));
-        }
+        List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(title(rollout)) : summary(rollout));
         lines.addAll(members(rollout, now));
         return lines;
     }
 
     /**
-     * What has changed since the previous state, for a log, which should be short. The first call describes the
-     * rollout. After that, there is a line for each member that starts, that must wait before it can be stopped, or
-     * that is done.
+     * Formats the changes since the previous state, for output that is not a terminal. A member gets a line when it starts, when the gates that block it change, and when it finishes.
+     *
+     * @param previous the previous state, or null to print the title first
      */
-    static List<String> changes(Optional<RolloutView> previous, RolloutView rollout, Instant now) {
+    static List<String> changes(@Nullable RolloutView previous, RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>();
-        if (previous.isEmpty()) {
-            lines.add(headline(rollout) + "; " + request(rollout));
-        } else if (!rollout.isIdle() && !headline(previous.get()).equals(headline(rollout))) {
-            lines.add(headline(rollout));
-            lines.addAll(pause(rollout));
+        if (previous == null) {
+            lines.add(title(rollout));
+            lines.add("  " + request(rollout));
+        } else if (!rollout.isIdle() && !previous.message().equals(rollout.message())) {
+            lines.addAll(summary(rollout));
         }
         for (RolloutMemberView member : rollout.members()) {
-            MemberProgress previousProgress = previous.stream()
+            MemberProgress previousProgress = Stream.ofNullable(previous)
                     .flatMap(candidate -> candidate.members().stream())
                     .filter(candidate -> candidate.id().equals(member.id()))
                     .findFirst()
                     .map(MemberProgress::of)
                     .orElse(new MemberProgress(RolloutMemberState.PENDING, List.of()));
             if (!previousProgress.equals(MemberProgress.of(member))) {
-                lines.add(change(rollout.kind(), member, now));
+                lines.add(change(rollout, member, now));
             }
         }
         return lines;
     }
 
     /**
-     * The part of a member's state whose changes are worth a line.
+     * The part of a member's state whose changes are printed.
      *
-     * @param blockers the gates that keep it from being stopped. The gates after its start are not included, because
-     *     they are always closed for a moment
+     * @param blockers the gates that block the stop. Start gates are excluded, because they always fail briefly
      */
     private record MemberProgress(RolloutMemberState state, List<String> blockers) {
 
@@ -114,7 +114,8 @@ final class RolloutText {
         }
     }
 
-    private static String change(RolloutKind kind, RolloutMemberView member, Instant now) {
+    private static String change(RolloutView rollout, RolloutMemberView member, Instant now) {
+        RolloutKind kind = rollout.kind();
         boolean running = member.state() == RolloutMemberState.RUNNING;
         String action = switch (member.state()) {
             case RUNNING -> kind.wireName() + "ing";
@@ -122,28 +123,26 @@ final class RolloutText {
             case PENDING, FAILED, SKIPPED -> member.state().wireName();
         };
         String elapsed = running ? "" : elapsed(member, now);
-        return symbol(member.state()) + ' ' + label(member) + ": " + action
+        boolean showDetail = !running || !MemberProgress.of(member).blockers().isEmpty();
+        return "  " + symbol(member.state()) + ' ' + label(member) + ' ' + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
-                + (running && MemberProgress.of(member).blockers().isEmpty() ? "" : prefixed(": ", detail(member)));
+                + (showDetail ? prefixed(": ", detail(rollout, member)) : "");
     }
 
-    /** The result of a rollout that was watched, its reason, and the next commands. */
+    /** Formats the result of a watched rollout. */
     static List<String> result(RolloutView rollout) {
-        List<String> lines = new ArrayList<>();
-        lines.add(color(rollout.state())
-                .apply(name(rollout.kind()) + ' ' + describe(rollout.state()) + ": " + progress(rollout)));
-        lines.addAll(pause(rollout));
+        List<String> lines = new ArrayList<>(summary(rollout));
         lines.addAll(footer(rollout));
         return lines;
     }
 
     static List<String> history(RolloutsView history, Instant now) {
         if (history.rollouts().isEmpty()) {
-            return List.of("no rollouts yet");
+            return List.of("No rollouts have run in this cluster.");
         }
-        Table table = new Table("ID", "KIND", "STATE", "PROGRESS", "REQUESTED BY", "STARTED", "TOOK", "REASON");
+        Table table = new Table("ID", "KIND", "STATE", "PROGRESS", "REQUESTED BY", "STARTED", "DURATION", "REASON");
         for (RolloutView rollout : history.rollouts()) {
-            table.row(
+            table.addRow(
                     rollout.id(),
                     rollout.kind().wireName(),
                     color(rollout.state()).apply(rollout.state().wireName()),
@@ -158,14 +157,7 @@ final class RolloutText {
         return table.lines();
     }
 
-    static String name(RolloutKind kind) {
-        return switch (kind) {
-            case RESTART -> "rolling restart";
-            case DEFRAGMENT -> "rolling defragmentation";
-        };
-    }
-
-    /** For example {@code 1 of 3 members restarted, 1 failed}. Skipped members are not included in the total. */
+    /** Returns a text such as {@code 1 of 3 members restarted, 1 failed}. The total excludes skipped members. */
     private static String progress(RolloutView rollout) {
         int failed = rollout.membersInState(RolloutMemberState.FAILED).size();
         int skipped = rollout.membersInState(RolloutMemberState.SKIPPED).size();
@@ -180,49 +172,23 @@ final class RolloutText {
                 + (remaining == 0 ? "" : ", " + remaining + " not attempted");
     }
 
-    /** The kind, the id and the state of a rollout. A plan has no id that anybody could use. */
-    private static String state(RolloutView rollout) {
-        if (rollout.state() == RolloutState.PLANNED) {
-            return "dry run of a " + name(rollout.kind());
-        }
-        return name(rollout.kind())
-                + ' '
-                + rollout.id()
-                + ' '
-                + color(rollout.state()).apply(describe(rollout.state()));
+    private static String title(RolloutView rollout) {
+        return rollout.kind().displayName() + ' ' + rollout.id();
     }
 
-    private static String describe(RolloutState state) {
-        return switch (state) {
-            case PLANNED, RUNNING, PAUSED -> "is " + state.wireName();
-            case SUCCEEDED, FAILED -> state.wireName();
-            case ABORTED -> "was " + state.wireName();
-        };
-    }
-
-    /** The same with its message, unless {@link #pause} says more. */
-    private static String headline(RolloutView rollout) {
-        return state(rollout) + (rollout.pause() == null ? prefixed(": ", rollout.message()) : "");
-    }
-
-    /** Who paused it, when and why; empty if it is not paused. */
-    private static List<String> pause(RolloutView rollout) {
+    /** Returns whether the rollout's own notice already gives the causes for its failed members. */
+    private static boolean noticeExplainsFailures(RolloutView rollout) {
         RolloutPause pause = rollout.pause();
-        return pause == null
-                ? List.of()
-                : List.of(
-                        "  " + Color.YELLOW.apply("paused") + " at " + pause.since() + " by " + pause.pausedBy(),
-                        "  reason: " + (pause.reason().isEmpty() ? "not given" : pause.reason()));
+        boolean pausedAutomatically = pause != null && pause.pausedBy() == null;
+        return rollout.notice() != null && (pausedAutomatically || rollout.state() == RolloutState.FAILED);
     }
 
-    /** Who requested it, when, and with which options. */
     private static String request(RolloutView rollout) {
         String options = prefixed(" --hook ", rollout.hook())
                 + prefixed(" --if-version-older-than ", rollout.ifVersionOlderThan())
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
-        return "requested by " + rollout.requestedBy() + " at " + rollout.createdAt()
-                + prefixed(", reason: ", rollout.reason())
-                + (options.isEmpty() ? "" : "; options:" + options);
+        return "Requested at " + rollout.createdAt() + " by " + rollout.requestedBy() + prefixed(" with", options)
+                + prefixed(", reason: ", rollout.reason());
     }
 
     private static List<String> members(RolloutView rollout, Instant now) {
@@ -232,20 +198,18 @@ final class RolloutText {
             String status = phase != null && member.state() == RolloutMemberState.RUNNING
                     ? phase.wireName()
                     : member.state().wireName();
-            table.row(
+            table.addRow(
                     symbol(member.state()),
                     member.name(),
                     member.id(),
                     color(member.state()).apply(status),
                     elapsed(member, now),
-                    detail(member));
+                    detail(rollout, member));
         }
-        List<String> lines = new ArrayList<>();
-        table.lines().forEach(line -> lines.add("  " + line));
-        return lines;
+        return NoticeLayout.indent(table.lines());
     }
 
-    /** How long its operation has taken until now, or took in all. */
+    /** Returns how long the member's operation took, or has taken so far. */
     private static String elapsed(RolloutMemberView member, Instant now) {
         return Text.elapsed(member.startedAt(), member.endedAt(), now)
                 .filter(elapsed -> member.state() != RolloutMemberState.SKIPPED)
@@ -253,57 +217,91 @@ final class RolloutText {
                 .orElse("");
     }
 
-    /** The message of its agent; for a member that succeeded, only the space that was freed. */
-    private static String detail(RolloutMemberView member) {
+    /** Returns the member's message or, if it succeeded, only the space that a defragmentation freed. */
+    private static String detail(RolloutView rollout, RolloutMemberView member) {
+        if (member.state() == RolloutMemberState.FAILED && noticeExplainsFailures(rollout)) {
+            return "";
+        }
         if (member.state() != RolloutMemberState.SUCCEEDED) {
             return member.message();
         }
-        DbSizeChange space = member.dbSize();
-        return space == null ? "" : OperationCommands.describeFreedSpace(space);
+        DbSizeChange dbSize = member.dbSize();
+        return dbSize == null ? "" : describeFreedSpace(dbSize);
     }
 
-    /** The notes about the cluster, details of the members that failed, and the next commands. */
+    /** Returns a text such as {@code freed 12.3 MiB (40.1 MiB -> 27.8 MiB)}. */
+    private static String describeFreedSpace(DbSizeChange dbSize) {
+        long bytes = dbSize.bytesBefore() - dbSize.bytesAfter();
+        // A file without free pages can even grow slightly.
+        return "freed " + (bytes > 0 ? FileSize.format(bytes) : "nothing") + " ("
+                + FileSize.format(dbSize.bytesBefore()) + " -> " + FileSize.format(dbSize.bytesAfter()) + ')';
+    }
+
+    /** Formats the notes, the failed gates and logs of failed members, and the next commands. */
     private static List<String> footer(RolloutView rollout) {
         List<String> lines = new ArrayList<>();
-        rollout.notes().forEach(note -> lines.add("note: " + note));
+        List<NextStep> steps = new ArrayList<>(NoticeLayout.remedySteps(rollout.gates()));
+        Notice notice = rollout.notice();
+        if (notice != null) {
+            steps.addAll(notice.next());
+        }
+        rollout.notes().forEach(note -> lines.add("Note: " + note));
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
-            lines.add(Color.RED.apply(label(member) + " failed"));
-            GatesCommand.notOpen(member.gates()).forEach(line -> lines.add("  " + line));
+            List<String> gates = NoticeLayout.failedGates(member.gates());
+            if (!gates.isEmpty() && !noticeExplainsFailures(rollout)) {
+                lines.add(Color.RED.apply("Failed gates on " + label(member) + ':'));
+                lines.addAll(gates);
+            }
+            for (NextStep step : NoticeLayout.remedySteps(member.gates())) {
+                steps.add(new NextStep(step.purpose() + " (suggested by " + member.name() + ")", step.command()));
+            }
             if (!member.log().isEmpty()) {
-                lines.add("  last lines of the etcd log of " + label(member) + ':');
-                member.log().forEach(line -> lines.add("    " + line));
+                lines.add("Last lines of the etcd log on " + label(member) + ':');
+                lines.addAll(NoticeLayout.indent(member.log()));
             }
         }
-        lines.addAll(next(rollout));
+        steps.addAll(nextSteps(rollout));
+        lines.addAll(NoticeLayout.nextSteps(steps));
         return lines;
     }
 
-    private static List<String> next(RolloutView rollout) {
+    /** Returns the commands to watch a rollout and, if it is running, to pause it. */
+    static List<NextStep> controlSteps(RolloutView rollout) {
+        NextStep watch = new NextStep("To watch it", "etcd-agentctl rollout watch");
+        return rollout.state() == RolloutState.RUNNING
+                ? List.of(watch, new NextStep("To pause it", "etcd-agentctl rollout pause"))
+                : List.of(watch);
+    }
+
+    private static List<NextStep> nextSteps(RolloutView rollout) {
         List<RolloutMemberView> failed = rollout.membersInState(RolloutMemberState.FAILED);
         return switch (rollout.state()) {
-            case RUNNING ->
-                List.of("to watch: etcd-agentctl rollout watch", "to pause: etcd-agentctl rollout pause --reason TEXT");
+            case RUNNING -> controlSteps(rollout);
             case PAUSED ->
                 List.of(
-                        "to " + (failed.isEmpty() ? "" : "retry " + labels(failed) + " and ")
-                                + "continue: etcd-agentctl rollout resume",
-                        "to abort: etcd-agentctl rollout abort");
+                        new NextStep(
+                                failed.isEmpty() ? "To continue" : "To retry " + labels(failed) + " and continue",
+                                "etcd-agentctl rollout resume"),
+                        new NextStep("To abort", "etcd-agentctl rollout abort"));
             case FAILED, ABORTED -> {
-                // Ids are safe in a shell, but a name may contain anything.
+                // Use IDs, because a name may contain any character, including a comma.
                 String remaining = Stream.concat(
                                 failed.stream(), rollout.membersInState(RolloutMemberState.PENDING).stream())
                         .map(RolloutMemberView::id)
                         .collect(Collectors.joining(","));
                 yield remaining.isEmpty() || rollout.kind() != RolloutKind.RESTART
                         ? List.of()
-                        : List.of("to plan the rest: "
-                                + repeatCommand(rollout, remaining).flag("--dry-run"));
+                        : List.of(new NextStep(
+                                "To plan a rollout for the remaining members",
+                                repeatCommand(rollout, remaining)
+                                        .flag("--dry-run")
+                                        .toString()));
             }
             case SUCCEEDED, PLANNED -> List.of();
         };
     }
 
-    /** The same rolling restart for other members. */
+    /** Returns the command that repeats a rolling restart for the given members. */
     private static FollowUpCommand repeatCommand(RolloutView rollout, String members) {
         FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").option("--members", members);
         if (!OperationRequest.isRebootHook(rollout.hook())) {

@@ -4,6 +4,8 @@ import static io.etcdagent.ctl.CommandException.usage;
 
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.SavedSnapshot;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -21,7 +23,7 @@ import picocli.CommandLine.Parameters;
         name = "snapshot",
         description = {
             "Save a snapshot to a file",
-            "Works without quorum. FILE is created only after the snapshot has been verified, and only you can read it."
+            "Works without quorum. FILE is created only after the snapshot has been verified, and is readable only by its owner."
         },
         footer = {
             "  etcd-agentctl snapshot /var/backups/etcd.db",
@@ -57,7 +59,8 @@ final class SnapshotCommand implements Subcommand {
             result =
                     target.save(download, received -> showProgress(ctl.terminal(), received, download.contentLength()));
         } catch (IOException e) {
-            throw new CommandException(ExitCode.FAILED, "no snapshot was saved: " + e.getMessage());
+            throw new CommandException(
+                    ExitCode.FAILED, Notice.of("No snapshot was saved.").withDetail(String.valueOf(e.getMessage())), e);
         } finally {
             if (progressShown) {
                 ctl.terminal().err().print(CLEAR_LINE);
@@ -66,38 +69,38 @@ final class SnapshotCommand implements Subcommand {
         return ctl.print(
                 result,
                 snapshot -> List.of(
-                        "saved " + snapshot.file() + ": " + FileSize.format(snapshot.bytes()) + ", verified",
-                        "sha256 " + snapshot.sha256()));
+                        "Saved and verified " + snapshot.file() + " (" + FileSize.format(snapshot.bytes()) + ").",
+                        "SHA-256: " + snapshot.sha256()));
     }
 
     private SnapshotTarget target() throws CommandException {
         if (file.isEmpty()) {
-            throw usage("FILE must not be empty");
+            throw usage("FILE must not be empty.");
         }
         if (file.equals("-")) {
-            throw usage("a snapshot cannot be written to standard output; for a file named -, use ./-");
+            throw usage("A snapshot cannot be written to standard output. For a file named '-', use './-'.");
         }
         return new SnapshotTarget(Path.of(file).toAbsolutePath().normalize(), force);
     }
 
-    /** Shows the progress, but only on a terminal. */
     private void showProgress(Terminal terminal, long received, long total) {
         if (terminal.tty() && System.nanoTime() - lastProgressNanos > PROGRESS_INTERVAL_NANOS) {
             lastProgressNanos = System.nanoTime();
             progressShown = true;
             terminal.err()
                     .print(CLEAR_LINE + FileSize.format(received) + " of " + FileSize.format(total) + ", "
-                            + received * 100 / total + " %");
+                            + received * 100 / total + "%");
             terminal.err().flush();
         }
     }
 
     @Override
-    public Optional<String> next(AgentException failure) {
+    public Optional<NextStep> nextStep(AgentException failure) {
         return failure instanceof AgentProblemException problem
                         && problem.kind() == AgentProblemException.Kind.UNAVAILABLE
                         && from.isEmpty()
-                ? Optional.of("to save the data of another member: etcd-agentctl snapshot --from MEMBER FILE")
+                ? Optional.of(new NextStep(
+                        "To save a snapshot of another member", "etcd-agentctl snapshot --from MEMBER FILE"))
                 : Optional.empty();
     }
 }

@@ -3,7 +3,10 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.CommandException.usage;
 
 import io.etcdagent.datadir.backend.SnapshotChecksum;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.SavedSnapshot;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.Download;
 import java.io.FileOutputStream;
@@ -20,8 +23,8 @@ import java.util.Optional;
 import java.util.function.LongConsumer;
 
 /**
- * The file for a snapshot. It gets its name only when the snapshot is complete and verified. Until then the bytes are
- * in a temporary file beside it, which is deleted if the attempt fails or is interrupted.
+ * The destination file of a snapshot. The download goes to a temporary file in the same directory, which is renamed
+ * after verification, or deleted on failure or interruption.
  */
 final class SnapshotTarget {
 
@@ -33,7 +36,9 @@ final class SnapshotTarget {
     private final boolean force;
 
     /**
-     * @param file as an absolute path
+     * Creates a target.
+     *
+     * @param file an absolute path
      * @param force whether to replace an existing file
      */
     SnapshotTarget(Path file, boolean force) {
@@ -42,46 +47,48 @@ final class SnapshotTarget {
         this.force = force;
     }
 
-    /** Refuses a file that cannot be created, before the agent is asked for a snapshot. */
+    /** Checks that the file can be created, before a snapshot is requested. */
     void validate() throws CommandException, IOException {
         if (Files.isDirectory(file)) {
-            throw usage(file + " is a directory; choose a file name");
+            throw usage(file + " is a directory.");
         }
         if (!Files.isDirectory(directory)) {
-            throw usage(
-                    Files.exists(directory)
-                            ? directory + " is not a directory; choose another file name"
-                            : "there is no directory " + directory + "; create it: mkdir " + directory);
+            if (Files.exists(directory)) {
+                throw usage(directory + " is not a directory.");
+            }
+            throw new CommandException(
+                    ExitCode.USAGE,
+                    Notice.of("The directory " + directory + " does not exist.")
+                            .withNext("To create it", "mkdir " + ShellWords.quote(directory.toString())));
         }
         if (Files.isSymbolicLink(file)) {
-            // Its target would stay unchanged.
-            throw usage(
-                    file + " is a symbolic link and is not replaced; use its target: " + Files.readSymbolicLink(file));
+            // The rename would replace the link and leave its target unchanged.
+            throw usage(file + " is a symbolic link. Specify its target instead: " + Files.readSymbolicLink(file));
         }
         if (Files.exists(file) && !Files.isRegularFile(file)) {
-            throw usage(file + " is not a regular file and is not replaced; choose another file name");
+            throw usage(file + " is not a regular file.");
         }
         if (Files.exists(file) && !force) {
-            throw usage(file + " already exists; choose another file name, or add --force to replace it");
+            throw usage(file + " already exists. Add --force to replace it.");
         }
     }
 
     /**
-     * Saves a snapshot.
+     * Downloads, verifies and saves a snapshot.
      *
-     * @param progress receives the number of bytes so far
-     * @throws IOException if the file cannot be written, or the snapshot is damaged
+     * @param progress receives the number of bytes downloaded so far
+     * @throws IOException if the file cannot be written, or the snapshot is corrupt
      */
     SavedSnapshot save(Download download, LongConsumer progress) throws AgentException, IOException {
         long bytes = download.contentLength();
-        // The backend file is a whole number of pages.
+        // A snapshot consists of whole database pages and a checksum.
         if (bytes <= SnapshotChecksum.BYTES || bytes % MIN_PAGE_SIZE != SnapshotChecksum.BYTES) {
-            throw new IOException("it has " + bytes + " bytes, which is not a complete snapshot");
+            throw new IOException("The snapshot has an invalid size (" + bytes + " bytes).");
         }
         long freeBytes = Files.getFileStore(directory).getUsableSpace();
         if (freeBytes < bytes) {
-            throw new IOException("it needs " + bytes + " bytes, but " + directory + " has only " + freeBytes
-                    + " free; free some space, or use another disk");
+            throw new IOException("The snapshot needs " + FileSize.format(bytes) + ", but " + directory + " has only "
+                    + FileSize.format(freeBytes) + " free.");
         }
         Path tempFile = Files.createTempFile(
                 directory,
@@ -99,7 +106,7 @@ final class SnapshotTarget {
         }
     }
 
-    /** Returns the SHA-256 of all that was written, in hexadecimal. */
+    /** Writes the download to the file, and returns its SHA-256 in hexadecimal. */
     private static String write(Download download, Path tempFile, LongConsumer progress)
             throws AgentException, IOException {
         SnapshotChecksum checksum = new SnapshotChecksum(download.contentLength() - SnapshotChecksum.BYTES);
@@ -116,7 +123,7 @@ final class SnapshotTarget {
         }
         Optional<String> mismatch = checksum.mismatch();
         if (mismatch.isPresent()) {
-            throw new IOException("it was damaged in transit: " + mismatch.get());
+            throw new IOException("The snapshot was corrupted in transit: " + mismatch.get());
         }
         return checksum.snapshotSha256();
     }
@@ -132,21 +139,20 @@ final class SnapshotTarget {
         }
     }
 
-    /** Unlike an atomic move, this one replaces nothing. */
+    /** Moves the file without ATOMIC_MOVE, which would replace an existing file. */
     private void moveIfAbsent(Path tempFile) throws IOException {
         try {
             Files.move(tempFile, file);
         } catch (FileAlreadyExistsException e) {
-            throw new IOException(file + " was created in the meantime and is not replaced without --force", e);
+            throw new IOException(file + " was created during the download. Add --force to replace it.", e);
         }
     }
 
     private static void deleteQuietly(Path tempFile) {
         try {
             Files.deleteIfExists(tempFile);
-        } catch (IOException e) {
-            // Its name ends with .part, so nobody takes it for a snapshot.
-            return;
+        } catch (IOException ignored) {
+            // The .part suffix keeps the leftover from being mistaken for a snapshot.
         }
     }
 }

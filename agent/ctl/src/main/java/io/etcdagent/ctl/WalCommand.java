@@ -8,6 +8,8 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalCorruption;
 import io.etcdagent.datadir.wal.WalCorruption.EtcdAction;
 import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.NoSuchFileException;
@@ -27,9 +29,8 @@ import picocli.CommandLine.ScopeType;
         scope = ScopeType.INHERIT,
         description = {
             "Read a member's write-ahead log without etcd",
-            "The log is never changed, and you can read it while etcd is running. The exit status is 1 if it is"
-                    + " damaged. etcd repairs an incomplete last record by itself; any other damage keeps it from"
-                    + " starting."
+            "The WAL is never modified, and can be read while etcd is running. The exit status is 1 if it is"
+                    + " corrupt. etcd repairs a torn last record automatically. Any other corruption prevents it from starting."
         },
         footer = "  etcd-agentctl wal summary --dir /var/lib/etcd")
 final class WalCommand {
@@ -39,7 +40,7 @@ final class WalCommand {
             required = true,
             scope = ScopeType.INHERIT,
             paramLabel = "DIRECTORY",
-            description = "etcd's data directory, or the directory that contains the *.wal files; required")
+            description = "etcd's data directory, or the directory that contains the *.wal files (required)")
     private Path directory = Path.of("");
 
     @Option(
@@ -54,100 +55,95 @@ final class WalCommand {
         return new CommandLine(wal).addSubcommand(wal.new WalSummaryCommand());
     }
 
-    /** Reads a log and prints the result. */
-    @FunctionalInterface
-    private interface Reading {
-        ExitCode of(MemberFiles files) throws IOException, CommandException;
-    }
-
-    private ExitCode read(EtcdAgentCtl ctl, Reading reading) throws CommandException {
-        ctl.agentOptions.requireLocalHost();
+    private WalSummary readSummary() throws CommandException {
         try {
-            return reading.of(MemberFiles.of(directory, Optional.ofNullable(walDirectory)));
+            return WalSummary.of(
+                    MemberFiles.of(directory, Optional.ofNullable(walDirectory)), LockTable.system(), () -> {});
         } catch (NoSuchFileException e) {
-            throw usage(e.getFile() + ": " + (e.getReason() == null ? "it does not exist" : e.getReason()));
+            throw usage(e.getFile() + (e.getReason() == null ? " does not exist." : ": " + e.getReason()));
         } catch (AccessDeniedException e) {
-            throw new CommandException(
-                    ExitCode.FAILED, "no permission to read " + e.getFile() + "; run this as root or as etcd's user");
+            throw CommandException.accessDenied(e);
         } catch (IOException e) {
-            throw new CommandException(ExitCode.FAILED, "the log cannot be read: " + e.getMessage());
+            throw new CommandException(ExitCode.FAILED, Notice.of("Cannot read the WAL: " + e.getMessage()), e);
         }
     }
 
     @Command(
             name = "summary",
-            description = "Show what the log contains and whether etcd can start from it",
+            description = "Summarize the WAL and check whether etcd can start from it",
             footer = "  etcd-agentctl wal summary --dir /var/lib/etcd")
     final class WalSummaryCommand implements Subcommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws CommandException {
-            return read(ctl, files -> {
-                WalSummary summary = WalSummary.of(files, LockTable.system(), () -> {});
-                ctl.print(summary, WalSummaryCommand::lines);
-                return summary.corruptions().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
-            });
+            ctl.agentOptions.requireLocalHost();
+            WalSummary summary = readSummary();
+            ctl.print(summary, WalSummaryCommand::lines);
+            return summary.corruptions().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
         }
 
         private static List<String> lines(WalSummary wal) {
             List<String> lines = new ArrayList<>();
-            lines.add("log in " + wal.directory() + (wal.running() ? ", in use by etcd" : ""));
+            lines.add("WAL in " + wal.directory() + (wal.running() ? ", in use by etcd" : ""));
             lines.add("  member  "
                     + wal.memberId()
                             .flatMap(member -> wal.clusterId().map(cluster -> member + " of cluster " + cluster))
-                            .orElse("unknown: the record with its ID could not be read"));
-            lines.add(
-                    "  entries " + wal.entries().map(WalSummaryCommand::entries).orElse("none"));
+                            .orElse("unknown (no readable metadata record)"));
+            lines.add("  entries "
+                    + wal.entries().map(WalSummaryCommand::formatRange).orElse("none"));
             lines.add("  state   "
                     + wal.hardState()
-                            .map(state -> "term " + index(state.term()) + ", voted for "
-                                    + (state.vote().equals("0") ? "nobody" : state.vote()) + ", committed up to "
-                                    + index(state.commit()))
-                            .orElse("none: it never voted, and no entry is known to be committed"));
-            lines.add(
-                    "  end     " + wal.end().segment() + " at byte " + wal.end().offset());
+                            .map(state -> "term " + unsigned(state.term()) + ", vote "
+                                    + (state.vote().equals("0") ? "none" : state.vote()) + ", commit index "
+                                    + unsigned(state.commit()))
+                            .orElse("none (no hard state record)"));
+            lines.add("  end     " + wal.end().segment() + " at offset "
+                    + wal.end().offset());
             lines.add("  start   "
                     + (wal.startable()
-                            ? "etcd replays the log from "
+                            ? "etcd replays the WAL from "
                                     + wal.startSnapshot()
                                             .map(name -> "snapshot " + name)
                                             .orElse("the first entry")
-                                    + ", up to entry " + index(wal.lastIndexAtStart())
-                            : Color.RED.apply("etcd cannot start from this") + "; see below"));
-            wal.corruptions().forEach(damage -> lines.addAll(damage(damage)));
+                                    + ", up to entry " + unsigned(wal.lastIndexAtStart())
+                            : Color.RED.apply("etcd cannot start from this WAL")));
+            wal.corruptions().forEach(corruption -> lines.addAll(formatCorruption(corruption)));
             if (wal.running()) {
                 return lines;
             }
-            if (wal.corruptions().stream().anyMatch(damage -> damage.etcdAction() == EtcdAction.TRUNCATE)) {
-                lines.add("  confirmed writes may be lost");
-                lines.add("  next: before you start etcd: etcd-agentctl diagnose");
-            }
             if (!wal.startable()) {
-                lines.add("  next: do not change these files; look for disk errors: dmesg -T | tail -50");
-                lines.add("  next: etcd-agentctl diagnose; to replace the member: etcd-agentctl recover --dry-run");
+                lines.add("Do not modify these files.");
+                lines.addAll(NoticeLayout.nextSteps(List.of(
+                        new NextStep("To look for disk errors", "dmesg -T | tail -50"),
+                        new NextStep("To find the cause", "etcd-agentctl diagnose"),
+                        new NextStep("To preview replacing the member", "etcd-agentctl recover --dry-run"))));
+            } else if (wal.corruptions().stream()
+                    .anyMatch(corruption -> corruption.etcdAction() == EtcdAction.TRUNCATE)) {
+                lines.addAll(NoticeLayout.nextSteps(
+                        List.of(new NextStep("Before you start etcd, run", "etcd-agentctl diagnose"))));
             }
             return lines;
         }
 
-        private static String entries(WalSummary.Entries entries) {
-            return index(entries.firstIndex()) + " (term " + index(entries.firstTerm()) + ") to "
-                    + index(entries.lastIndex()) + " (term " + index(entries.lastTerm()) + ")";
+        private static String formatRange(WalSummary.Entries entries) {
+            return unsigned(entries.firstIndex()) + " (term " + unsigned(entries.firstTerm()) + ") to "
+                    + unsigned(entries.lastIndex()) + " (term " + unsigned(entries.lastTerm()) + ")";
         }
     }
 
-    /** Describes the damage, its place, and what etcd does about it. */
-    private static List<String> damage(WalCorruption damage) {
-        Color color = damage.etcdAction() == EtcdAction.REFUSE ? Color.RED : Color.YELLOW;
-        String meaning = switch (damage.etcdAction()) {
+    /** Formats a corruption and how etcd handles it. */
+    private static List<String> formatCorruption(WalCorruption corruption) {
+        Color color = corruption.etcdAction() == EtcdAction.REFUSE ? Color.RED : Color.YELLOW;
+        String consequence = switch (corruption.etcdAction()) {
             case TRUNCATE ->
-                "etcd treats this as a write cut off by a crash: it removes the incomplete end when it starts";
-            case REFUSE -> "etcd does not start with this";
-            case SKIP -> "etcd moves this file aside and starts without it";
+                "etcd treats this as a torn write and truncates the WAL at startup. Acknowledged writes may be lost.";
+            case REFUSE -> "This prevents etcd from starting.";
+            case SKIP -> "etcd moves this file aside and starts without it.";
         };
-        return List.of(color.apply(damage.kind().wireName()) + ": " + damage, "  " + meaning);
+        return List.of(color.apply(corruption.kind().wireName()) + ": " + corruption, "  " + consequence);
     }
 
-    private static String index(long index) {
-        return Long.toUnsignedString(index);
+    private static String unsigned(long value) {
+        return Long.toUnsignedString(value);
     }
 }

@@ -1,6 +1,7 @@
 /**
- * The command line, {@code etcd-agentctl}. {@link Main} lists the commands. Each is a {@link Subcommand}, asks the
- * agent through the {@link EtcdAgentCtl} that it is given, and prints the answer.
+ * The command line client, {@code etcd-agentctl}. {@link Main} registers the commands. Each is a {@link Subcommand}
+ * that calls the agent through {@link EtcdAgentCtl} and prints the response. {@link NoticeLayout} lays out all results
+ * and errors.
  */
 @NullMarked
 package io.etcdagent.ctl;

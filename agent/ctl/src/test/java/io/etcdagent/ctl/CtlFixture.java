@@ -1,5 +1,6 @@
 package io.etcdagent.ctl;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.terminal.Terminal;
@@ -10,37 +11,45 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.io.StringReader;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.InstantSource;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.io.TempDir;
+import picocli.CommandLine;
 
-/** Runs commands as an operator does, against a real socket. */
+/** The base class of tests that run commands against a {@link FakeAgent} on a real socket. */
 abstract class CtlFixture {
 
-    record Result(int code, String out, String err) {}
+    record CtlResult(int exitCode, String out, String err) {}
 
     @TempDir
     Path directory;
 
+    boolean tty;
+    boolean colorEnabled;
+
+    /** The response to a prompt, or null if the terminal is not interactive. */
+    @Nullable
+    String input;
+
     private final List<FakeAgent> agents = new ArrayList<>();
-    boolean asks;
-    boolean shows;
-    boolean colours;
-    String typed = "";
 
     @AfterEach
-    void stop() throws IOException {
+    void stopAgents() throws IOException {
         for (FakeAgent agent : agents) {
             agent.close();
         }
         agents.clear();
     }
 
-    FakeAgent agent(Script... scripts) throws IOException {
-        FakeAgent agent = new FakeAgent(socket(), scripts);
+    /** Starts an agent that sends the responses in order, and then repeats the last one. */
+    FakeAgent startAgent(Script... responses) throws IOException {
+        FakeAgent agent = new FakeAgent(socket(), responses);
         agents.add(agent);
         return agent;
     }
@@ -49,27 +58,48 @@ abstract class CtlFixture {
         return directory.resolve("agent.sock");
     }
 
-    Result ctl(String... arguments) {
+    CtlResult ctl(String... arguments) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
-        Terminal terminal = new Terminal(
-                new PrintStream(out, true, StandardCharsets.UTF_8),
-                new PrintStream(err, true, StandardCharsets.UTF_8),
-                new BufferedReader(new StringReader(typed)),
-                asks,
-                shows,
-                colours);
-        int code = Main.run(terminal, socket(), () -> Samples.NOW, arguments);
-        return new Result(code, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
+        int exitCode = Main.run(terminal(out, err), socket(), () -> ResponseFixtures.NOW, arguments);
+        return new CtlResult(exitCode, out.toString(UTF_8), err.toString(UTF_8));
     }
 
-    static int assertPrints(String expected, Result result) {
+    private Terminal terminal(ByteArrayOutputStream out, ByteArrayOutputStream err) {
+        BufferedReader in = new BufferedReader(new StringReader(input == null ? "" : input + "\n"));
+        return new Terminal(
+                new PrintStream(out, true, UTF_8),
+                new PrintStream(err, true, UTF_8),
+                in,
+                input != null,
+                tty,
+                colorEnabled);
+    }
+
+    /** Returns all commands and subcommands by their full names, such as {@code rollout pause}. */
+    Map<String, CommandLine> commands() {
+        Terminal terminal = terminal(new ByteArrayOutputStream(), new ByteArrayOutputStream());
+        Map<String, CommandLine> commands = new LinkedHashMap<>();
+        addSubcommands("", Main.commandTree(new EtcdAgentCtl(terminal, socket(), InstantSource.system())), commands);
+        return commands;
+    }
+
+    private static void addSubcommands(String prefix, CommandLine parent, Map<String, CommandLine> commands) {
+        parent.getSubcommands().forEach((name, command) -> {
+            commands.put(prefix + name, command);
+            addSubcommands(prefix + name + " ", command, commands);
+        });
+    }
+
+    /** Asserts that standard output contains the text, and returns the exit code. */
+    static int assertOutContains(String expected, CtlResult result) {
         assertTrue(result.out().contains(expected), () -> result.out() + result.err());
-        return result.code();
+        return result.exitCode();
     }
 
-    static int assertComplains(String expected, Result result) {
+    /** Asserts that standard error contains the text, and returns the exit code. */
+    static int assertErrContains(String expected, CtlResult result) {
         assertTrue(result.err().contains(expected), () -> result.out() + result.err());
-        return result.code();
+        return result.exitCode();
     }
 }

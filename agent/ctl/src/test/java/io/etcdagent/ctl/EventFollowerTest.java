@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.UnixSocketTransport;
@@ -22,18 +23,21 @@ class EventFollowerTest {
     private Path directory;
 
     @Test
-    void anAgentThatStaysAwayIsGivenUpInTheEnd() {
+    void follow_agentStaysUnreachable_failsAfterTimeout() {
         AgentClient agent = new AgentClient(new UnixSocketTransport(directory.resolve("none")), Duration.ofSeconds(10));
         Terminal terminal =
                 new Terminal(System.out, System.err, new BufferedReader(new StringReader("")), false, false, false);
-        List<String> notes = new ArrayList<>();
+        List<String> statusMessages = new ArrayList<>();
         EventFollower<RolloutView> follower = new EventFollower<>(
-                () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT), RolloutView::isIdle, notes::add, Duration.ZERO);
+                () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
+                RolloutView::isIdle,
+                statusMessages::add,
+                Duration.ZERO);
 
-        CommandException given =
-                assertThrows(CommandException.class, () -> follower.follow(terminal, "", rollout -> {}));
+        CommandException e = assertThrows(
+                CommandException.class, () -> follower.follow(terminal, Notice.of("Interrupted."), rollout -> {}));
 
-        assertEquals(ExitCode.UNREACHABLE, given.exitCode());
-        assertEquals(1, notes.size(), notes.toString());
+        assertEquals(ExitCode.UNREACHABLE, e.exitCode());
+        assertEquals(1, statusMessages.size(), statusMessages.toString());
     }
 }

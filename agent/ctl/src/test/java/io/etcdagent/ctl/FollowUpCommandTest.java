@@ -20,36 +20,37 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Runs the command that a refusal prints through a real shell, and compares the request that it sends. */
+/** Passes a printed follow-up command through a real shell, and checks the request that it sends. */
 @Timeout(60)
 class FollowUpCommandTest extends CtlFixture {
 
-    private static GateView failed(String name, @Nullable RetryOption retry) {
+    private static GateView failedGate(String name, @Nullable RetryOption retry) {
         return new GateView(name, false, false, "Evidence.", "Remedy", List.of(), false, retry, null);
     }
 
-    private static Script ended(OperationState state, GateView... gates) {
-        return FakeAgent.json(Samples.operation(OperationKind.REBUILD, state, Phase.CHECK, "ended", gates));
+    private static Script finished(OperationState state, GateView... gates) {
+        return FakeAgent.json(
+                ResponseFixtures.operation(OperationKind.REBUILD, state, Phase.CHECK, "Finished.", gates));
     }
 
-    private OperationRequest followUp(Script response, String... arguments) throws Exception {
-        FakeAgent agent = agent(response, ended(OperationState.SUCCEEDED));
-        Result result = ctl(arguments);
+    private OperationRequest runFollowUp(Script response, String... arguments) throws Exception {
+        FakeAgent agent = startAgent(response, finished(OperationState.SUCCEEDED));
+        CtlResult result = ctl(arguments);
         String output = (result.out() + result.err()).strip();
         String printed = output.substring(output.lastIndexOf(": etcd-agentctl ") + ": etcd-agentctl ".length());
         Process shell = new ProcessBuilder("sh", "-c", "printf '%s\\n' " + printed).start();
-        String words = new String(shell.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        assertEquals(0, ctl(words.lines().toArray(String[]::new)).code(), printed);
+        String shellArguments = new String(shell.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        assertEquals(0, ctl(shellArguments.lines().toArray(String[]::new)).exitCode(), printed);
         return Messages.read(agent.requests().get(1).body().getBytes(StandardCharsets.UTF_8), OperationRequest.class);
     }
 
     @Test
-    void repeatsAllOptionsAndAddsThoseOfAllFailedGates() throws Exception {
-        OperationRequest request = followUp(
-                ended(
+    void retry_repeatsOptionsAndAddsThoseOfFailedGates() throws Exception {
+        OperationRequest request = runFollowUp(
+                finished(
                         OperationState.REFUSED,
-                        failed("latest-data", RetryOption.override(GateId.LATEST_DATA)),
-                        failed("confirmed", new RetryOption("--confirm", "1f"))),
+                        failedGate("latest-data", RetryOption.override(GateId.LATEST_DATA)),
+                        failedGate("confirmed", new RetryOption("--confirm", "1f"))),
                 "--timeout=20s",
                 "rebuild",
                 "--backup",
@@ -71,10 +72,10 @@ class FollowUpCommandTest extends CtlFixture {
     }
 
     @Test
-    void followsARefusalThatNeverBecameAnOperation() throws Exception {
+    void retry_requestRefusedImmediately_isPrinted() throws Exception {
         List<GateView> gates = List.of(
-                failed("quorum-without-me", new RetryOption("--allow-outage", null)),
-                failed("caught-up", RetryOption.override(GateId.CAUGHT_UP)));
+                failedGate("quorum-without-me", new RetryOption("--allow-outage", null)),
+                failedGate("caught-up", RetryOption.override(GateId.CAUGHT_UP)));
         Script refusal = FakeAgent.problem(409, Problem.of("urn:x", "Refused", 409, "refused", gates));
 
         assertEquals(
@@ -83,11 +84,11 @@ class FollowUpCommandTest extends CtlFixture {
                         .withAllowOutage(true)
                         .withOverrides(List.of("caught-up"))
                         .withReason("TEXT"),
-                followUp(refusal, "restart", "--hook", "upgrade"));
+                runFollowUp(refusal, "restart", "--hook", "upgrade"));
     }
 
     @Test
-    void aSuccessfulDryRunOfARebuildPrintsTheRealCommand() throws Exception {
+    void rebuild_successfulDryRun_printsRealCommand() throws Exception {
         GateView confirmed = new GateView(
                 GateId.CONFIRMED.wireName(),
                 true,
@@ -101,15 +102,15 @@ class FollowUpCommandTest extends CtlFixture {
 
         assertEquals(
                 OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withCluster("1f"),
-                followUp(ended(OperationState.SUCCEEDED, confirmed), "rebuild", "--dry-run", "--backup", "b.db"));
+                runFollowUp(finished(OperationState.SUCCEEDED, confirmed), "rebuild", "--dry-run", "--backup", "b.db"));
     }
 
     @Test
-    void printsNoCommandThatWouldBeRefusedAgain() throws Exception {
-        agent(ended(
+    void retry_gateWithoutRetryOption_isNotPrinted() throws Exception {
+        startAgent(finished(
                 OperationState.REFUSED,
-                failed("no-quorum", null),
-                failed("latest-data", RetryOption.override(GateId.LATEST_DATA))));
+                failedGate("no-quorum", null),
+                failedGate("latest-data", RetryOption.override(GateId.LATEST_DATA))));
 
         assertFalse(ctl("rebuild", "--confirm", "1f").out().contains("--override"));
     }

@@ -26,17 +26,17 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Behaviour that only a process of its own shows: environment, exit status, signals, no terminal. */
+/** Tests behavior that requires a separate process: the environment, the exit status, signals and pipes. */
 @Timeout(600)
 class ProcessTest extends CtlFixture {
 
-    private static final InspectLine HEAD = InspectLine.of(new InspectHeader("c1", "a1", 7, false));
+    private static final InspectLine HEADER = InspectLine.of(new InspectHeader("c1", "a1", 7, false));
     private static final InspectLine KEY = InspectLine.of(new KeyView("L2E=", 1, 2, 3, null, 4L, null));
 
     private final List<Process> processes = new ArrayList<>();
 
     @AfterEach
-    void end() throws InterruptedException {
+    void killProcesses() throws InterruptedException {
         for (Process process : processes) {
             process.destroyForcibly().waitFor();
         }
@@ -57,19 +57,20 @@ class ProcessTest extends CtlFixture {
         return process;
     }
 
-    private static void assertEnds(int status, String said, Process process) throws Exception {
-        assertEquals(said, new String(process.getErrorStream().readAllBytes(), StandardCharsets.UTF_8));
+    private static void assertExits(int status, String expectedStderr, Process process) throws Exception {
+        assertEquals(expectedStderr, new String(process.getErrorStream().readAllBytes(), StandardCharsets.UTF_8));
         assertTrue(process.waitFor(60, TimeUnit.SECONDS));
         assertEquals(status, process.exitValue());
     }
 
     @Test
-    void anInterruptedStopContinuesAndSaysHowToCancelIt() throws Exception {
-        FakeAgent agent = agent(
-                FakeAgent.json(202, Samples.operation(OperationKind.STOP, OperationState.RUNNING, Phase.QUEUE, "")),
+    void stop_interrupted_continuesAndPrintsCancelCommand() throws Exception {
+        FakeAgent agent = startAgent(
+                FakeAgent.json(
+                        202, ResponseFixtures.operation(OperationKind.STOP, OperationState.RUNNING, Phase.QUEUE, "")),
                 (request, connection) -> {
                     FakeAgent.sendStreamHeaders(connection);
-                    connection.sendChunk(Messages.toJson(Samples.event(
+                    connection.sendChunk(Messages.toJson(ResponseFixtures.event(
                                     1, OperationKind.STOP, OperationState.RUNNING, Phase.STOP, "stopping etcd"))
                             + "\n");
                     connection.awaitClose();
@@ -82,20 +83,20 @@ class ProcessTest extends CtlFixture {
             }
             assertNotNull(line, "the event was not shown");
             terminate(process);
-            assertEnds(
-                    143,
-                    "\nThe operation continues without this command; to check: etcd-agentctl status; to cancel:"
-                            + " etcd-agentctl cancel op-7\n",
-                    process);
+            assertExits(143, """
+
+The operation continues in the background.
+Next:
+  To check its progress: etcd-agentctl status
+  To cancel it: etcd-agentctl cancel op-7
+""", process);
         }
         assertEquals(
                 List.of("POST", "GET"),
                 agent.requests().stream().map(FakeAgent.RecordedRequest::method).toList());
     }
 
-    /**
-     * Ends the process as Ctrl-C would. SIGINT itself is ignored by background processes of a shell without a terminal.
-     */
+    /** Sends SIGTERM in place of Ctrl-C, because background processes of a non-interactive shell ignore SIGINT. */
     private static void terminate(Process process) throws IOException, InterruptedException {
         assertEquals(
                 0,
@@ -104,13 +105,13 @@ class ProcessTest extends CtlFixture {
                         .waitFor());
     }
 
-    /** {@code head} does this, and it must not look like a failure of the command. */
+    /** This is what {@code head} does. */
     @Test
-    void aReaderWhoStopsReadingEndsAListWithoutAnError() throws Exception {
-        agent((request, connection) -> {
+    void keys_readerClosesPipe_exitsWithoutError() throws Exception {
+        startAgent((request, connection) -> {
             FakeAgent.sendStreamHeaders(connection);
-            connection.sendChunk(Messages.toJson(HEAD) + "\n");
-            // The answer never ends, so only the reader can end the command.
+            connection.sendChunk(Messages.toJson(HEADER) + "\n");
+            // The response is infinite, so only the reader can end the command.
             while (true) {
                 connection.sendChunk((Messages.toJson(KEY) + "\n").repeat(1_000));
             }
@@ -120,16 +121,15 @@ class ProcessTest extends CtlFixture {
             assertTrue(String.valueOf(out.readLine()).contains("MODIFIED"));
             assertTrue(String.valueOf(out.readLine()).endsWith("/a"));
         }
-        assertEnds(0, "", process);
+        assertExits(0, "", process);
     }
 
-    /** If a full disk takes only a part of the output, that part must not look complete. */
     @Test
-    void whatCannotBePrintedIsAFailure() throws Exception {
-        agent(FakeAgent.lines(HEAD, KEY, InspectLine.of(new InspectTrailer(1))));
-        assertEnds(
+    void keys_diskFull_reportsIncompleteOutput() throws Exception {
+        startAgent(FakeAgent.lines(HEADER, KEY, InspectLine.of(new InspectTrailer(1))));
+        assertExits(
                 1,
-                "etcd-agentctl: the output is incomplete: No space left on device\n",
+                "etcd-agentctl: The output is incomplete: No space left on device\n",
                 start(Redirect.to(new File("/dev/full")), "keys"));
     }
 }

@@ -4,8 +4,8 @@ import java.util.HexFormat;
 import java.util.List;
 
 /**
- * The meaning of a piece of text, which a terminal shows as a colour. The text only gets marks; {@link Terminal}
- * replaces them by colours, or removes them.
+ * A text style. {@link #apply} only wraps text in markers, which {@link Terminal} later replaces with escape sequences
+ * or removes.
  */
 public enum Color {
     PLAIN('\ufdd0', ""),
@@ -18,12 +18,12 @@ public enum Color {
     private static final List<Color> VALUES = List.of(values());
 
     /**
-     * Precedes a text of this colour; the mark of PLAIN follows the text. Unicode has no characters at these code
-     * points. The marks are consecutive, in the order of the colours.
+     * Precedes text in this style, while the marker of PLAIN ends it. The markers are consecutive Unicode
+     * noncharacters, in the order of the constants.
      */
     private final char marker;
 
-    /** The parameter of the ECMA-48 sequence for this colour. */
+    /** The ECMA-48 SGR parameter. */
     private final String code;
 
     Color(char marker, String code) {
@@ -39,15 +39,15 @@ public enum Color {
         return character >= PLAIN.marker && character <= BOLD.marker;
     }
 
-    /** The number of visible characters in a text. */
+    /** Returns the number of visible characters in the text. */
     static int width(String text) {
         String visible = render(text, false);
         return visible.codePointCount(0, visible.length());
     }
 
     /**
-     * Makes a line safe to print. Text from others can contain anything. Line breaks and tabs become spaces. Characters
-     * that could control the terminal or hide text are written as JSON escapes, so JSON keeps its meaning.
+     * Makes a line safe to print, since it may contain untrusted text. Line breaks and tabs become spaces. Characters
+     * that could control the terminal or hide text become JSON escapes, so JSON output stays valid.
      */
     static String render(String line, boolean colorEnabled) {
         if (isPrintableAscii(line)) {
@@ -72,12 +72,12 @@ public enum Color {
                 }
             }
         }
-        // A stray mark in text from others must not colour what is printed next.
+        // Reset the style, so that a stray marker in untrusted text cannot affect later lines.
         return render.append(colorEnabled && current != PLAIN ? PLAIN.escapeSequence() : "")
                 .toString();
     }
 
-    /** Whether a line can be printed as it is. Nearly all lines with keys can, and there may be millions of them. */
+    /** The fast path for listings, which may have millions of lines. */
     private static boolean isPrintableAscii(String line) {
         for (int i = 0; i < line.length(); i++) {
             if (line.charAt(i) < ' ' || line.charAt(i) > '~') {

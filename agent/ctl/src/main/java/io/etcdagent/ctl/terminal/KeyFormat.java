@@ -7,7 +7,7 @@ import java.util.HexFormat;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Formats keys and values, which are bytes and may not be text. */
+/** Converts between binary keys or values and printable text. */
 public final class KeyFormat {
 
     private static final HexFormat HEX = HexFormat.of();
@@ -16,9 +16,9 @@ public final class KeyFormat {
     private KeyFormat() {}
 
     /**
-     * Formats bytes as text that is safe for a terminal, and from which {@link #bytes} restores them. Printable
-     * characters stay, and a backslash is doubled. Line breaks and tabs are written as {@code \n}, {@code \r} and
-     * {@code \t}, and all other bytes as {@code \xNN}.
+     * Formats bytes as text that is safe for a terminal and can be parsed by {@link #bytes}. Printable characters are
+     * kept, and backslashes are doubled. Line breaks and tabs become {@code \n}, {@code \r} and {@code \t}, and all
+     * other bytes {@code \xNN}.
      */
     public static String text(byte[] bytes) {
         StringBuilder format = new StringBuilder(bytes.length + 16);
@@ -43,14 +43,14 @@ public final class KeyFormat {
         return format.toString();
     }
 
-    /** The length in bytes of the character that begins there; 1 if there is no valid character. */
+    /** Returns the length of the UTF-8 sequence at the index, or 1 if the sequence is invalid. */
     private static int characterLength(byte[] bytes, int index) {
         int first = bytes[index] & 0xff;
         int length = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
         if (length == 1 || index + length > bytes.length) {
             return 1;
         }
-        // Invalid UTF-8 is decoded to a replacement character, which has other bytes.
+        // Invalid UTF-8 decodes to the replacement character, so it does not survive the round trip.
         byte[] character = new String(bytes, index, length, StandardCharsets.UTF_8).getBytes(StandardCharsets.UTF_8);
         return Arrays.equals(character, 0, character.length, bytes, index, index + length) ? length : 1;
     }
@@ -67,8 +67,7 @@ public final class KeyFormat {
     }
 
     /**
-     * Whether a character is safe to print. Format characters can change the direction of the text after them, and hide
-     * it.
+     * Returns whether a character is safe to print. Format characters are not, because they can reverse or hide text.
      */
     static boolean isPrintable(int codePoint) {
         return switch (Character.getType(codePoint)) {
@@ -84,9 +83,9 @@ public final class KeyFormat {
     }
 
     /**
-     * The bytes that {@link #text} would show like this.
+     * Parses the output of {@link #text}.
      *
-     * @throws IllegalArgumentException for a backslash that begins no known escape
+     * @throws IllegalArgumentException if the text contains an invalid escape sequence
      */
     public static byte[] bytes(String text) {
         ByteArrayOutputStream parse = new ByteArrayOutputStream();
@@ -100,7 +99,7 @@ public final class KeyFormat {
                         case "n" -> '\n';
                         case "r" -> '\r';
                         case "t" -> '\t';
-                        case "" -> throw new IllegalArgumentException("unknown escape after a backslash");
+                        case "" -> throw new IllegalArgumentException("invalid escape sequence");
                         default -> HexFormat.fromHexDigits(sequence, 1, 3);
                     });
         }

@@ -8,13 +8,13 @@ import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
- * Lines at the end of a terminal that are redrawn in place, after each change and every second. The terminal cuts off
- * lines that are too long.
+ * A block of lines at the bottom of the terminal that is redrawn on each change and once per second. Long lines are
+ * truncated.
  */
 public final class LiveScreen implements AutoCloseable {
 
-    // DEC private modes and ECMA-48. Lines are not wrapped while a frame is drawn: a wrapped line takes two rows, and
-    // the next frame would begin in the wrong place. Each frame turns wrapping on again, so Ctrl-C leaves it on.
+    // DEC private modes and ECMA-48 sequences. Wrapping is disabled while a frame is drawn, because a wrapped line
+    // would throw off the cursor position of the next frame. Each frame re-enables it, so Ctrl-C leaves it enabled.
     private static final String NO_WRAP = "\u001b[?7l";
     private static final String WRAP = "\u001b[?7h";
     private static final String CLEAR_DOWN = "\u001b[J";
@@ -24,7 +24,7 @@ public final class LiveScreen implements AutoCloseable {
     private final Terminal terminal;
     private final Timer timer = new Timer("screen", true);
 
-    // Guarded by this object's monitor, as is the terminal.
+    // Guarded by this, as is the terminal.
     private Supplier<List<String>> frame = List::of;
     private Optional<String> notice = Optional.empty();
     private int drawnLines;
@@ -41,14 +41,14 @@ public final class LiveScreen implements AutoCloseable {
         timer.scheduleAtFixedRate(tick, REFRESH_INTERVAL_MILLIS, REFRESH_INTERVAL_MILLIS);
     }
 
-    /** Replaces the lines. The supplier is called at once, and again every second. */
+    /** Replaces the content. The supplier is called immediately, and then once per second. */
     public synchronized void show(Supplier<List<String>> lines) {
         frame = lines;
         notice = Optional.empty();
         draw();
     }
 
-    /** Shows a line below the others until there are new ones. */
+    /** Shows a line below the content until the next call of {@link #show}. */
     public synchronized void showNotice(String line) {
         notice = Optional.of(line);
         draw();
@@ -63,7 +63,7 @@ public final class LiveScreen implements AutoCloseable {
             text.append("\u001b[").append(drawnLines).append('A');
         }
         text.append('\r').append(CLEAR_DOWN);
-        // The cursor stays below the frame, on a line of its own.
+        // Leave the cursor on a new line below the frame.
         List<String> lines =
                 Stream.concat(frame.get().stream(), notice.stream()).toList();
         lines.forEach(
@@ -73,7 +73,7 @@ public final class LiveScreen implements AutoCloseable {
         drawnLines = lines.size();
     }
 
-    /** Draws a last time, and leaves the lines on the terminal. */
+    /** Draws the final frame and leaves it on the screen. */
     @Override
     public synchronized void close() {
         draw();

@@ -14,10 +14,10 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The standard output, which remembers why writing to it failed. A {@link PrintStream} does not, but a full disk must
- * not look like a reader such as {@code head}, which stops reading when it has enough.
+ * Standard output that keeps the cause of a write failure, which {@link PrintStream} discards. This distinguishes a
+ * full disk from a reader such as {@code head} that has closed the pipe.
  *
- * <p>After the first failure nothing more is written: output that ends early is better than output with a gap.
+ * <p>Nothing is written after the first failure, because truncated output is better than output with a gap.
  */
 public final class StandardOutput extends OutputStream {
 
@@ -31,7 +31,7 @@ public final class StandardOutput extends OutputStream {
     private final OutputStream descriptor = new FileOutputStream(FileDescriptor.out);
     private @Nullable IOException failure;
 
-    /** Returns a stream that prints to this output. It uses UTF-8 for keys, whatever the operator's locale. */
+    /** Returns a buffered stream that encodes as UTF-8 regardless of the locale. */
     PrintStream newPrintStream() {
         return new PrintStream(new BufferedOutputStream(this, BUFFER_SIZE), false, StandardCharsets.UTF_8);
     }
@@ -54,7 +54,7 @@ public final class StandardOutput extends OutputStream {
         }
     }
 
-    /** Why some of the output was lost; empty if nothing was lost, or if the reader wanted no more. */
+    /** Returns the cause of lost output, or empty if there was no failure or the reader closed the pipe. */
     public Optional<String> writeError() {
         return failure == null || isBlockingPipe()
                 ? Optional.empty()
@@ -62,9 +62,8 @@ public final class StandardOutput extends OutputStream {
     }
 
     /**
-     * Whether a failed write only means that the reader has stopped. Java does not give us the number of an error, and
-     * its message is in the operator's language. But a write to a blocking pipe or socket fails only if nobody reads
-     * any more.
+     * Returns whether the output is a blocking pipe or socket, where a write fails only if the reader has closed it.
+     * Java does not expose errno, and the exception message is localized.
      */
     private static boolean isBlockingPipe() {
         try {
@@ -76,7 +75,7 @@ public final class StandardOutput extends OutputStream {
         }
     }
 
-    /** The flags with which the output was opened. The kernel prints them in octal (proc_pid_fdinfo(5)). */
+    /** Returns the file status flags of the output, which the kernel prints in octal (proc_pid_fdinfo(5)). */
     private static int flags() throws IOException {
         try (Stream<String> lines = Files.lines(Path.of("/proc/self/fdinfo/1"))) {
             return lines.filter(line -> line.startsWith("flags:"))

@@ -11,15 +11,14 @@ public final class Table {
 
     private final List<List<String>> rows = new ArrayList<>();
 
-    /** A table with these headings, or without any heading row if there are none. */
+    /** Creates a table. Without headings, it has no header row. */
     public Table(String... headings) {
         if (headings.length > 0) {
             rows.add(Stream.of(headings).map(Color.BOLD::apply).toList());
         }
     }
 
-    /** Adds a row of texts and numbers. */
-    public void row(Object... fields) {
+    public void addRow(Object... fields) {
         rows.add(Stream.of(fields).map(Object::toString).toList());
     }
 

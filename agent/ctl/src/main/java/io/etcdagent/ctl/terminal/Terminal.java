@@ -13,11 +13,10 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The input and output of a command. Text from others can be printed as it is, because {@link Color#render} makes it
- * safe for a terminal.
+ * The input and output of a command. Untrusted text is safe to print, because {@link Color#render} escapes it.
  *
- * @param interactive whether there is an operator who can answer questions
- * @param tty whether the output is a terminal, on which lines can be redrawn
+ * @param interactive whether the user can respond to prompts
+ * @param tty whether standard output is a terminal that supports redrawing
  */
 public record Terminal(
         PrintStream out, PrintStream err, BufferedReader in, boolean interactive, boolean tty, boolean colorEnabled) {
@@ -34,8 +33,8 @@ public record Terminal(
     }
 
     /**
-     * Whether a descriptor is a terminal, according to proc(5). {@link System#console()} only says this of input and
-     * output together, and since JDK 22 it exists even without a terminal.
+     * Returns whether a file descriptor is a terminal, according to proc(5). {@link System#console()} cannot check
+     * descriptors separately, and since JDK 22 it is non-null even without a terminal.
      */
     private static boolean isTerminal(int descriptor) {
         try {
@@ -56,26 +55,24 @@ public record Terminal(
         print(List.of(line));
     }
 
-    /** Prints a line without flushing it, for commands that print many. */
-    public void line(String printBuffered) {
-        // One array, because a PrintStream handles each text and each line break with much more effort.
-        out.writeBytes((Color.render(printBuffered, colorEnabled) + '\n').getBytes(StandardCharsets.UTF_8));
+    /** Prints a line without flushing, for long listings. */
+    public void line(String line) {
+        // Writing one byte array is much faster than PrintStream.println.
+        out.writeBytes((Color.render(line, colorEnabled) + '\n').getBytes(StandardCharsets.UTF_8));
     }
 
-    /** Prints a message apart from the answer, to standard error. */
     public void printError(String line) {
         err.println(Color.render(line, colorEnabled && interactive));
         err.flush();
     }
 
-    /** Asks a question. Any answer except yes means no. */
+    /** Asks a yes/no question. The default is no. */
     public boolean confirm(String question) throws IOException {
-        return prompt(question + " [y/N]")
-                .filter(answer -> answer.equalsIgnoreCase("y") || answer.equalsIgnoreCase("yes"))
-                .isPresent();
+        String response = prompt(question + " [y/N]").orElse("");
+        return response.equalsIgnoreCase("y") || response.equalsIgnoreCase("yes");
     }
 
-    /** Asks for a line; empty at the end of the input. */
+    /** Prompts for a line. Returns empty at the end of the input. */
     public Optional<String> prompt(String question) throws IOException {
         err.print(Color.render(question, false) + ' ');
         err.flush();

@@ -7,22 +7,22 @@ import java.util.Locale;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** Formats words, numbers and times for one line of text. */
+/** Formatting helpers for names, durations and optional text. */
 public final class Text {
 
     private Text() {}
 
-    /** The text after its label; empty if there is no text. */
+    /** Returns the text with the prefix, or an empty string if the text is null or empty. */
     public static String prefixed(String prefix, @Nullable String text) {
         return text == null || text.isEmpty() ? "" : prefix + text;
     }
 
-    /** A member as operators know it: its name, and its id as etcd prints it. */
+    /** Returns a member's name and ID, or only its ID if it has no name. */
     public static String member(String name, String id) {
         return name.isEmpty() ? id : name + " (" + id + ')';
     }
 
-    /** For example {@code 0.4s}, {@code 12.0s}, {@code 3m05s}, {@code 2h07m}. */
+    /** Formats a duration, such as {@code 0.4s}, {@code 12.0s}, {@code 3m05s} or {@code 2h07m}. */
     public static String duration(Duration duration) {
         long tenths = Math.max(0, duration.toMillis()) / 100;
         long seconds = tenths / 10;
@@ -36,8 +36,9 @@ public final class Text {
     }
 
     /**
-     * How long something took, or has taken until now. It is calculated from the clocks of different hosts, so it is
-     * only for people. Empty if it has not started, or if a time cannot be parsed.
+     * Returns the time from {@code started} to {@code ended}, or to {@code now} if {@code ended} is null. For display
+     * only, because the timestamps may come from different hosts. Returns empty if {@code started} is null or a
+     * timestamp is invalid.
      */
     public static Optional<Duration> elapsed(@Nullable String started, @Nullable String ended, Instant now) {
         if (started == null) {

@@ -12,19 +12,19 @@ import org.junit.jupiter.api.Test;
 class KeyFormatTest {
 
     @Test
-    void textStaysAndOtherBytesAreEscaped() {
+    void text_escapesOnlyUnprintableBytes() {
         assertEquals("/a b~", KeyFormat.text("/a b~".getBytes(UTF_8)));
         assertEquals("grün 漢 🙂", KeyFormat.text("grün 漢 🙂".getBytes(UTF_8)));
         assertEquals(
                 "\\\\ \\n\\r\\t \\x00 \\x1b[2J \\x7f", KeyFormat.text("\\ \n\r\t \0 \u001b[2J \u007f".getBytes(UTF_8)));
         assertEquals("a\\xffb\\xc3", KeyFormat.text(new byte[] {'a', -1, 'b', (byte) 0xc3}));
-        // A character that changes the direction of the text, the next-line control, and a byte-order mark.
+        // A right-to-left override, the next-line control, and a byte order mark.
         assertEquals(
                 "\\xe2\\x80\\xae \\xc2\\x85 \\xef\\xbb\\xbf", KeyFormat.text("\u202e \u0085 \ufeff".getBytes(UTF_8)));
     }
 
     @Test
-    void anyBytesAreShownSafelyAndReadBackAsTheyWere() {
+    void text_randomBytes_isPrintableAndRoundTrips() {
         Random random = new Random(5);
         for (int round = 0; round < 2_000; round++) {
             byte[] bytes = new byte[random.nextInt(12)];
@@ -41,9 +41,9 @@ class KeyFormatTest {
     }
 
     @Test
-    void whatIsNoEscapeIsRefused() {
-        for (String bad : new String[] {"\\", "a\\", "\\q", "\\x", "\\x1", "\\xzz"}) {
-            assertThrows(IllegalArgumentException.class, () -> KeyFormat.bytes(bad), bad);
+    void bytes_invalidEscape_throws() {
+        for (String text : new String[] {"\\", "a\\", "\\q", "\\x", "\\x1", "\\xzz"}) {
+            assertThrows(IllegalArgumentException.class, () -> KeyFormat.bytes(text), text);
         }
     }
 }

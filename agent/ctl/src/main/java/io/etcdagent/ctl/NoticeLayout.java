@@ -1,0 +1,126 @@
+package io.etcdagent.ctl;
+
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+
+/**
+ * Lays out results, refusals and errors: one line for the outcome, then the causes, then the next commands.
+ *
+ * <pre>
+ * Restart refused. Nothing was stopped.
+ *   others-healthy  e3 (dcde0b7d26026c29) is unreachable: connection refused.
+ * Next: on e3, run: etcd-agentctl diagnose
+ * </pre>
+ *
+ * <p>A gate that fails only because another gate fails is not listed.
+ */
+final class NoticeLayout {
+
+    private static final String INDENT = "  ";
+    private static final Pattern CAPITALIZED_WORD = Pattern.compile("[A-Z][a-z]+\\b");
+
+    private NoticeLayout() {}
+
+    static List<String> format(Notice notice, Color color) {
+        return format(notice, color, List.of());
+    }
+
+    /** Formats a notice with the failed and overridden gates as its causes. */
+    static List<String> format(Notice notice, Color color, List<GateView> gates) {
+        return format(notice, color, failedGates(gates), gates);
+    }
+
+    /** Formats a notice with the result of every gate, as for a dry run. */
+    static List<String> formatWithAllGates(Notice notice, Color color, List<GateView> gates) {
+        return format(notice, color, allGates(gates), gates);
+    }
+
+    private static List<String> format(Notice notice, Color color, List<String> gateLines, List<GateView> gates) {
+        List<String> lines = new ArrayList<>();
+        lines.add(color.apply(notice.summary()));
+        lines.addAll(indent(notice.details()));
+        lines.addAll(gateLines);
+        lines.addAll(nextSteps(Stream.concat(remedySteps(gates).stream(), notice.next().stream())
+                .toList()));
+        return lines;
+    }
+
+    /** Formats the failed and overridden gates. */
+    static List<String> failedGates(List<GateView> gates) {
+        return gateTable(
+                gates.stream()
+                        .filter(gate -> !gate.passed() || gate.overridden())
+                        .toList(),
+                false);
+    }
+
+    /** Formats all gates, each with its status. */
+    static List<String> allGates(List<GateView> gates) {
+        return gateTable(gates, true);
+    }
+
+    private static List<String> gateTable(List<GateView> gates, boolean showStatus) {
+        Table table = new Table();
+        for (GateView gate : GateView.rootCauses(gates)) {
+            String status = showStatus ? status(gate) + ' ' : "";
+            table.addRow(status + Color.BOLD.apply(gate.name()), gate.evidence() + overrideNote(gate));
+            String remedy = gate.remedy();
+            if (remedy != null && !gate.passed()) {
+                table.addRow("", remedy);
+            }
+        }
+        return indent(table.lines());
+    }
+
+    private static String status(GateView gate) {
+        // The agent reports an overridden gate as passed.
+        if (gate.overridden()) {
+            return Color.YELLOW.apply("SKIP");
+        }
+        return gate.passed() ? Color.GREEN.apply("ok  ") : Color.RED.apply("FAIL");
+    }
+
+    private static String overrideNote(GateView gate) {
+        if (gate.overridden()) {
+            return " (overridden)";
+        }
+        return gate.hard() || gate.passed() ? "" : " (can be overridden)";
+    }
+
+    /** Returns the commands that the failed gates suggest. */
+    static List<NextStep> remedySteps(List<GateView> gates) {
+        return GateView.rootCauses(gates).stream()
+                .filter(gate -> !gate.passed())
+                .flatMap(gate -> gate.next().stream())
+                .toList();
+    }
+
+    /** Formats the commands to run next, without duplicates. */
+    static List<String> nextSteps(List<NextStep> steps) {
+        List<String> texts = steps.stream().map(NextStep::text).distinct().toList();
+        if (texts.size() <= 1) {
+            return texts.stream().map(text -> "Next: " + decapitalize(text)).toList();
+        }
+        List<String> lines = new ArrayList<>(List.of("Next:"));
+        lines.addAll(indent(texts));
+        return lines;
+    }
+
+    static List<String> indent(List<String> lines) {
+        return lines.stream().map(line -> INDENT + line).toList();
+    }
+
+    /** Lowercases the first letter, unless it starts an acronym such as NOSPACE. */
+    private static String decapitalize(String text) {
+        return CAPITALIZED_WORD.matcher(text).lookingAt()
+                ? Character.toLowerCase(text.charAt(0)) + text.substring(1)
+                : text;
+    }
+}

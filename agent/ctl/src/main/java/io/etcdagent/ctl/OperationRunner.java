@@ -1,0 +1,163 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.terminal.Text.duration;
+import static io.etcdagent.ctl.terminal.Text.member;
+
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.AgentException;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.UUID;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Starts operations, and prints their progress and their result. */
+final class OperationRunner {
+
+    private final EtcdAgentCtl ctl;
+    private final Terminal terminal;
+
+    OperationRunner(EtcdAgentCtl ctl) {
+        this.ctl = ctl;
+        this.terminal = ctl.terminal();
+    }
+
+    ExitCode run(OperationRequest request) throws AgentException, CommandException, InterruptedException {
+        return ExitCode.of(runToCompletion(request).state());
+    }
+
+    /** Shows a dry run first, and runs the operation only if the dry run succeeds and the operator confirms. */
+    ExitCode runIfConfirmed(OperationRequest request, Function<OperationView, String> prompt)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        ctl.requireInteractive();
+        OperationView plan = runToCompletion(request.withDryRun(true));
+        if (plan.state() != OperationState.SUCCEEDED) {
+            return ExitCode.REFUSED;
+        }
+        if (!terminal.confirm(prompt.apply(plan))) {
+            return ctl.reportNotConfirmed();
+        }
+        return run(request);
+    }
+
+    /** Runs an operation and returns its final state. */
+    OperationView runToCompletion(OperationRequest request)
+            throws AgentException, CommandException, InterruptedException {
+        OperationView operation = ctl.request(
+                agent -> agent.startOperation(request, UUID.randomUUID().toString()));
+        if (operation.state() == OperationState.RUNNING) {
+            operation = follow(operation);
+        } else if (ctl.isJson()) {
+            // The operation finished immediately, so there are no events.
+            terminal.print(ctl.toJsonLine(operation));
+        }
+        if (!ctl.isJson()) {
+            Notice notice = notice(operation);
+            if (operation.state() == OperationState.REFUSED) {
+                notice = ctl.withRetryStep(notice, operation.gates());
+            }
+            Color color = color(operation.state());
+            terminal.print(
+                    request.dryRun()
+                            ? NoticeLayout.formatWithAllGates(notice, color, operation.gates())
+                            : NoticeLayout.format(notice, color, operation.gates()));
+        }
+        return operation;
+    }
+
+    private OperationView follow(OperationView operation)
+            throws AgentException, CommandException, InterruptedException {
+        if (!ctl.isJson()) {
+            terminal.print(title(operation));
+        }
+        AgentClient agent = ctl.agent();
+        return new EventFollower<OperationEvent>(
+                        () -> agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT),
+                        event -> event.operation().state() != OperationState.RUNNING,
+                        terminal::printError,
+                        EventFollower.RECONNECT_TIMEOUT)
+                .follow(terminal, interruptNotice(operation), new EventPrinter())
+                .operation();
+    }
+
+    private static Notice interruptNotice(OperationView operation) {
+        Notice notice = Notice.of("The operation continues in the background.")
+                .withNext("To check its progress", "etcd-agentctl status");
+        // A start cannot be canceled, because its member is already down.
+        return operation.kind() == OperationKind.START
+                ? notice
+                : notice.withNext("To cancel it", "etcd-agentctl cancel " + operation.id());
+    }
+
+    /** Formats the result of an operation. */
+    static List<String> formatResult(OperationView operation) {
+        return NoticeLayout.format(notice(operation), color(operation.state()), operation.gates());
+    }
+
+    private static Notice notice(OperationView operation) {
+        Notice notice = operation.notice();
+        return notice != null
+                ? notice
+                : Notice.of(title(operation) + ": " + operation.state().wireName())
+                        .withDetail(operation.message());
+    }
+
+    /** Returns a title such as {@code Restart on etcd-1 (7c37f7dc10558fae), operation 20261123-030000-0a1b2c3d}. */
+    static String title(OperationView operation) {
+        return operation.kind().displayName() + " on " + member(operation.memberName(), operation.memberId())
+                + ", operation " + operation.id();
+    }
+
+    static Color color(OperationState state) {
+        return switch (state) {
+            case RUNNING -> Color.PLAIN;
+            case SUCCEEDED -> Color.GREEN;
+            case REFUSED, CANCELED -> Color.YELLOW;
+            case FAILED -> Color.RED;
+        };
+    }
+
+    /** Prints each event once, although the agent replays all events after a reconnect. */
+    private final class EventPrinter implements Consumer<OperationEvent> {
+
+        private @Nullable OperationEvent previous;
+
+        @Override
+        public void accept(OperationEvent event) {
+            if (previous != null && previous.sequence() >= event.sequence()) {
+                return;
+            }
+            OperationView operation = event.operation();
+            if (ctl.isJson()) {
+                terminal.print(ctl.toJsonLine(event));
+            } else if (operation.state() == OperationState.RUNNING && !isDuplicate(operation)) {
+                // The final event is printed as the result.
+                terminal.print(format(event));
+            }
+            previous = event;
+        }
+
+        private boolean isDuplicate(OperationView operation) {
+            return previous != null
+                    && previous.operation().phase() == operation.phase()
+                    && previous.operation().message().equals(operation.message());
+        }
+
+        private static String format(OperationEvent event) {
+            String elapsed = "%7s".formatted(duration(Duration.ofMillis(event.elapsedMillis())));
+            String phase = "%-11s".formatted(event.operation().phase().wireName());
+            return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  "
+                    + event.operation().message();
+        }
+    }
+}

@@ -1,0 +1,103 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.ResponseFixtures.problem;
+import static io.etcdagent.protocol.client.FakeAgent.lines;
+import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.EventKind;
+import io.etcdagent.protocol.InspectLine.EventView;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.InspectTrailer;
+import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.InspectLine.LeaseView;
+import io.etcdagent.protocol.InspectLine.TableView;
+import io.etcdagent.protocol.client.FakeAgent;
+import java.io.IOException;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+final class DataCommandsTest extends CtlFixture {
+
+    private static final InspectLine HEADER = InspectLine.of(new InspectHeader("cdf8", "1f", 41, false));
+    private static final InspectLine TRAILER = InspectLine.of(new InspectTrailer(1));
+
+    /** The key {@code /a} with the value {@code x}. */
+    private static final KeyView KEY = new KeyView("L2E=", 5, 42, 3, null, 1L, "eA==");
+
+    private static InspectLine problemLine(String type) {
+        return InspectLine.of(problem(503, type, "Detail of " + type));
+    }
+
+    @Test
+    void get_rawOnTerminal_isRejected() throws IOException {
+        FakeAgent agent = startAgent(ResponseFixtures.REFUSAL);
+        tty = true;
+
+        assertEquals(2, assertErrContains("--raw does not print to a terminal", ctl("get", "a", "--raw")));
+        assertEquals(List.of(), agent.requests());
+    }
+
+    /** How much is printed before the failure depends on timing. */
+    @Test
+    void keys_incompleteResponse_fails() throws IOException {
+        InspectLine key = InspectLine.of(KEY);
+        startAgent(
+                truncatedLines(HEADER, key),
+                lines(HEADER, key, problemLine("compacted")),
+                lines(HEADER, key, problemLine("unavailable")),
+                lines(HEADER, key, problemLine("busy")),
+                lines(HEADER, key, problemLine("denied-by-etcd")));
+
+        assertEquals(6, assertErrContains("connection closed before the response was complete", ctl("keys")));
+        assertEquals(1, assertErrContains("Detail of compacted", ctl("keys")));
+        assertEquals(4, assertErrContains("Detail of unavailable", ctl("keys")));
+        assertEquals(1, assertErrContains("Detail of busy", ctl("keys")));
+        assertEquals(3, assertErrContains("Detail of denied-by-etcd", ctl("keys")));
+    }
+
+    @Test
+    void tables_incompleteResponse_printsNoTable() throws IOException {
+        startAgent(truncatedLines(HEADER, InspectLine.of(new TableView("", 0, 12, 3000, 40, null))));
+
+        CtlResult result = ctl("tables");
+
+        assertEquals(6, result.exitCode());
+        assertEquals("", result.out());
+    }
+
+    @Test
+    void tables_mergedPrefixes_areCounted() throws IOException {
+        startAgent(lines(HEADER, InspectLine.of(new TableView("L2E=", 2, 10, 2048, 0, 7L)), TRAILER));
+
+        assertEquals(0, assertOutContains(". . 7 smaller prefixes in /a\n", ctl("tables")));
+    }
+
+    @Test
+    void leases_detailsUnavailable_printsError() throws IOException {
+        startAgent(lines(HEADER, InspectLine.of(new LeaseView("1", null, null, null, "no leader")), TRAILER));
+
+        CtlResult result = ctl("leases");
+
+        assertOutContains("?          ?  (no leader)\n", result);
+        assertEquals(0, assertOutContains(", 1 unknown\n", result));
+    }
+
+    @Test
+    void watch_interrupted_printsCommandToResume() throws IOException {
+        InspectLine put = InspectLine.of(new EventView(EventKind.PUT, KEY));
+        startAgent(
+                truncatedLines(HEADER, put),
+                lines(HEADER, problemLine("unavailable")),
+                lines(HEADER, problemLine("unavailable")),
+                lines(HEADER, put, problemLine("compacted")));
+
+        assertEquals(6, assertErrContains(": etcd-agentctl watch /a --rev 42\n", ctl("watch", "/a", "--rev", "7")));
+        assertEquals(4, assertErrContains(": etcd-agentctl watch '' --rev 42\n", ctl("watch", "")));
+        assertEquals(
+                4,
+                assertErrContains(": etcd-agentctl watch '$a\\x00' --rev 7\n", ctl("watch", "$a\\x00", "--rev", "7")));
+        assertEquals(1, assertErrContains(": etcd-agentctl watch /a\n", ctl("watch", "/a")));
+    }
+}

@@ -1,0 +1,108 @@
+package io.etcdagent.ctl;
+
+import io.etcdagent.ctl.GoldenCluster.Node;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.FileTree;
+import java.util.Map;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/** Transcripts of outages and their repair. Each test has its own three-member cluster. */
+final class FailureGoldenIT {
+
+    private static final Map<String, String> CLUSTER_TOKEN = Map.of("ETCD_INITIAL_CLUSTER_TOKEN", "prod");
+
+    @Test
+    void memberDownThenQuorumLost_matchesGoldenFiles() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(AgentsSetup.of(3).withEtcd(CLUSTER_TOKEN), Map.of())) {
+            Node survivor = cluster.node(2);
+            Node failed = cluster.node(3);
+            cluster.record("member-down");
+            cluster.node(1).etcdctl().run("put", "/app/config", "v1");
+            failed.agent().destroyEtcd();
+            cluster.awaitVerdict(survivor, Verdict.DEGRADED);
+            cluster.awaitUnitDown(failed);
+            cluster.comment("The etcd process of etcd-3 was killed.");
+            cluster.run(survivor, "health");
+            cluster.run(survivor, "health -o classic");
+            cluster.run(survivor, "gates");
+            cluster.run(survivor, "restart");
+            cluster.run(survivor, "stop --dry-run");
+            cluster.run(survivor, "defragment");
+            cluster.run(survivor, "reboot-lock acquire");
+            cluster.run(survivor, "rolling-restart", "y");
+            cluster.run(survivor, "defragment --cluster -y");
+            cluster.run(failed, "health");
+            cluster.run(failed, "diagnose");
+            cluster.run(failed, "recover -y");
+            cluster.run(failed, "snapshot " + cluster.directory().resolve("etcd.db"));
+            cluster.run(failed, "backup now");
+            cluster.verify();
+
+            cluster.recordNow("no-quorum");
+            cluster.node(1).agent().destroyEtcd();
+            cluster.awaitVerdict(survivor, Verdict.UNAVAILABLE);
+            cluster.awaitNoLeader(survivor);
+            cluster.comment("Only etcd-2 is running.");
+            // These commands wait for timeouts, so they run concurrently.
+            cluster.runConcurrently(
+                    survivor,
+                    "health",
+                    "health -o classic",
+                    "lock",
+                    "agents",
+                    "alarms list",
+                    "rollout status",
+                    "rollout history",
+                    "keys",
+                    "get /app/config",
+                    "tables",
+                    "leases",
+                    "users",
+                    "roles",
+                    "get /app/config --consistency=s",
+                    "accept-rollback --reason test");
+            cluster.run(survivor, "restart");
+            cluster.run(failed, "recover -y");
+            cluster.run(survivor, "rebuild --confirm staging");
+            cluster.verify();
+        }
+    }
+
+    @Test
+    @Tag("long")
+    void recover_diskLost_matchesGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(3)) {
+            Node failed = cluster.node(3);
+            cluster.record("recover");
+            failed.agent().destroyEtcd();
+            FileTree.delete(failed.agent().dataDirectory().resolve("member"));
+            cluster.awaitUnitDown(failed);
+            cluster.comment("etcd-3 has lost its data.");
+            cluster.run(failed, "diagnose");
+            cluster.run(failed, "start");
+            cluster.run(failed, "recover --settle 0s --reason 'disk replaced'", "y");
+            cluster.verify();
+        }
+    }
+
+    /** The output depends on whether etcd can bump the revision, so each minor version has its own golden file. */
+    @Test
+    @Tag("long")
+    void rebuild_quorumLost_matchesGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(AgentsSetup.of(3).withEtcd(CLUSTER_TOKEN), Map.of())) {
+            Node survivor = cluster.node(1);
+            cluster.record("rebuild-etcd-3." + EtcdBinaries.minorVersion());
+            cluster.node(2).agent().destroyEtcd();
+            cluster.node(3).agent().destroyEtcd();
+            cluster.awaitVerdict(survivor, Verdict.UNAVAILABLE);
+            cluster.awaitNoLeader(survivor);
+            cluster.comment("The hosts of etcd-2 and etcd-3 are permanently lost.");
+            cluster.run(survivor, "rebuild --dry-run");
+            cluster.run(survivor, "rebuild --override members-lost --reason 'data center lost' --settle 0s", "prod");
+            cluster.verify();
+        }
+    }
+}

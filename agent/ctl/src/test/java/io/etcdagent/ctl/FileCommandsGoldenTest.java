@@ -1,0 +1,196 @@
+package io.etcdagent.ctl;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.etcdagent.datadir.testing.StoreWriter;
+import io.etcdagent.datadir.testing.WalWriter;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Transcripts of {@code db} and {@code wal}, which read files and need no agent. */
+final class FileCommandsGoldenTest {
+
+    /** A Kubernetes Service in the protobuf encoding that is stored in etcd. */
+    static final String KUBERNETES_SERVICE = "k8s\0\n\r\n\2v1\22\7Service\22\24\n\22\n\3web\22\0\32\11namespace";
+
+    private static final int PAGE_SIZE = 4096;
+    private static final int META_ROOT_OFFSET = 32;
+
+    @TempDir
+    private Path directory;
+
+    @Test
+    void db_matchesGoldenFile() throws IOException {
+        writeDatabaseFiles();
+        verify(
+                "db",
+                Stream.of(
+                                "db tables",
+                                "db tables /registry/pods/ --depth 1",
+                                "db tables /none/",
+                                "db tables -o json",
+                                "db tables --depth=-1",
+                                "db keys --rev 8",
+                                "db keys 'k\\xff'",
+                                "db keys /none/",
+                                "db keys /none/ -o json",
+                                "db keys /registry/nodes/ -o json",
+                                "db keys --rev 99",
+                                "db get /registry/pods/default/a",
+                                "db get /registry/pods/default/a --history",
+                                "db get /registry/pods/default/a --rev 3 --raw",
+                                "db get /registry/services/web",
+                                "db get /deleted/key",
+                                "db get /deleted/key --history",
+                                "db get /deleted/key --history -o json",
+                                "db get /registry/health -o json",
+                                "db leases",
+                                "db leases --file DIR/leases",
+                                "db meta --file DIR/leases",
+                                "db tables --file DIR/sqlite",
+                                "db check --file DIR/sqlite",
+                                "db members",
+                                "db members -o json",
+                                "db meta",
+                                "db meta -o json",
+                                "db check",
+                                "db check -o json",
+                                "db get",
+                                "db get '\\q'",
+                                "db meta x",
+                                "db check --rev 1",
+                                "db keys --history",
+                                "db keys -o classic",
+                                "db keys key-10 --file DIR/corrupt",
+                                "db keys key-10 -o json --file DIR/corrupt",
+                                "db check --file DIR/corrupt",
+                                "db check -o json --file DIR/corrupt",
+                                "db check --file DIR/snapshot",
+                                "db check --file DIR/modified-snapshot",
+                                "db check --file DIR/empty",
+                                "db check --file DIR/compressed",
+                                "db keys --file DIR/compacted --rev 2",
+                                "db keys --file DIR/compacted --rev 3",
+                                "db keys --file DIR/no-root",
+                                "db keys --file DIR/text",
+                                "db keys --file DIR/none",
+                                "db keys --file DIR",
+                                "db --file DIR/db keys /registry/nodes/",
+                                "db keys --file")
+                        .map(line -> line.contains("--file") ? line : line + " --file DIR/db"));
+    }
+
+    @Test
+    void wal_matchesGoldenFile() throws IOException {
+        writeWals();
+        verify(
+                "wal",
+                Stream.of(
+                        "wal summary --dir DIR/data",
+                        "wal summary --dir DIR/data/member/wal",
+                        "wal summary --dir DIR --wal-dir DIR/data/member/wal",
+                        "wal summary --dir DIR/data -o json",
+                        "wal summary --dir DIR/bit-flip",
+                        "wal summary --dir DIR/torn",
+                        "wal summary --dir DIR/incomplete",
+                        "wal summary",
+                        "wal summary --dir DIR/none",
+                        "wal summary --dir DIR",
+                        "wal summary --dir DIR/data --limit 1",
+                        "wal sumary --dir DIR/data"));
+    }
+
+    private void verify(String name, Stream<String> commandLines) throws IOException {
+        Transcript transcript = new Transcript(name);
+        commandLines.forEach(line -> transcript.add(
+                CtlRun.start(directory.resolve("agent.sock"), line.replace("DIR", directory.toString()))));
+        transcript.verify(text -> text.replace(directory.toString(), "DIR"));
+    }
+
+    private void writeDatabaseFiles() throws IOException {
+        byte[] store = new StoreWriter()
+                .lease(0x1234, 60)
+                .lease(0x99, 3600)
+                .put("/registry/pods/default/b", "v".repeat(7))
+                .put("/registry/pods/default/a", "old")
+                .put("/registry/pods/default/a", "v".repeat(600))
+                .put("/registry/nodes/host", "x\u001b[31m".getBytes(UTF_8), 0x1234)
+                .put("/deleted/key", "x")
+                .delete("/deleted/key")
+                .put("/registry/health", "1")
+                .put("/registry/services/web", KUBERNETES_SERVICE)
+                .put("k\u00ff\n", "1")
+                .write();
+        Files.write(directory.resolve("db"), store);
+        Files.write(
+                directory.resolve("compacted"),
+                new StoreWriter()
+                        .put("a", "1")
+                        .put("a", "2")
+                        .put("b", "3")
+                        .compacted(3)
+                        .write());
+        StoreWriter manyKeys = new StoreWriter();
+        for (int i = 0; i < 200; i++) {
+            manyKeys.put("key-" + i, "value");
+        }
+        // Page 3 is the second leaf page and holds 50 keys.
+        Files.write(directory.resolve("corrupt"), corruptPageType(manyKeys.write(), 3));
+        // Both meta pages point to this root page.
+        byte[] singleKey = new StoreWriter().put("a", "1").write();
+        int root =
+                (int) ByteBuffer.wrap(singleKey).order(ByteOrder.LITTLE_ENDIAN).getLong(META_ROOT_OFFSET);
+        Files.write(directory.resolve("no-root"), corruptPageType(singleKey, root));
+        Files.writeString(directory.resolve("text"), "not a database");
+        Files.writeString(directory.resolve("sqlite"), "SQLite format 3\0 ...");
+        StoreWriter leases = new StoreWriter().put("/leased", new byte[1], 300);
+        for (int id = 1; id <= 300; id++) {
+            leases.lease(id, 60);
+        }
+        Files.write(directory.resolve("leases"), leases.write());
+        Files.writeString(directory.resolve("empty"), "");
+        Files.writeString(directory.resolve("compressed"), "PK\u0003\u0004 ...");
+        byte[] snapshot = SnapshotTest.appendChecksum(Files.readAllBytes(directory.resolve("db")));
+        Files.write(directory.resolve("snapshot"), snapshot);
+        snapshot[snapshot.length - 1] ^= 1;
+        Files.write(directory.resolve("modified-snapshot"), snapshot);
+    }
+
+    private static byte[] corruptPageType(byte[] store, int page) {
+        store[page * PAGE_SIZE + 8] = 99;
+        return store;
+    }
+
+    private void writeWals() throws IOException {
+        newWal(directory.resolve("data")).save(1024);
+
+        WalWriter flipped =
+                newWal(directory.resolve("bit-flip")).put(4, 2, "flipped").put(5, 2, "unread");
+        List<Integer> recordEnds = flipped.save(1024);
+        byte[] bytes = Files.readAllBytes(flipped.file());
+        bytes[recordEnds.get(recordEnds.size() - 3) + 30] ^= 1;
+        Files.write(flipped.file(), bytes);
+
+        WalWriter torn = newWal(directory.resolve("torn"));
+        int end = torn.save(0).stream().mapToInt(Integer::intValue).max().orElseThrow();
+        Files.write(torn.file(), Arrays.copyOf(Files.readAllBytes(torn.file()), end - 12));
+
+        WalWriter incomplete = newWal(directory.resolve("incomplete"));
+        incomplete.save(1024);
+        Files.move(incomplete.file(), incomplete.file().resolveSibling("0000000000000001-0000000000000004.wal"));
+    }
+
+    private static WalWriter newWal(Path dataDirectory) {
+        WalWriter wal = new WalWriter(dataDirectory.resolve("member/wal"));
+        wal.confChange(1, 1, 0, WalWriter.MEMBER, "{\"id\":1,\"peerURLs\":[\"http://a:2380\"],\"name\":\"a\"}");
+        return wal.put(2, 1, "plain").put(3, 2, "bin\u0001ary\\").state(2, WalWriter.MEMBER, 3);
+    }
+}

@@ -1,0 +1,275 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.ResponseFixtures.HEALTHY_CLUSTER;
+import static io.etcdagent.ctl.ResponseFixtures.HEALTHY_NODE;
+import static io.etcdagent.ctl.ResponseFixtures.STARTED_AT;
+import static io.etcdagent.ctl.ResponseFixtures.healthyReport;
+import static io.etcdagent.ctl.ResponseFixtures.node;
+import static io.etcdagent.protocol.client.FakeAgent.json;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.AcceptedRollback;
+import io.etcdagent.protocol.AgentsView;
+import io.etcdagent.protocol.AlarmsView;
+import io.etcdagent.protocol.AlarmsView.AlarmView;
+import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.BackupsView.BackupTask;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.HealthReport.NodeHealth;
+import io.etcdagent.protocol.HealthReport.UnitView;
+import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NodeView;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.FakeAgent.Script;
+import io.etcdagent.protocol.json.Messages;
+import java.io.IOException;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+
+/** Tests the output of {@code health}, {@code diagnose} and similar commands for states that no golden file shows. */
+final class InspectCommandsTest extends CtlFixture {
+
+    private static final MemberHealth UNHEALTHY_MEMBER = new MemberHealth(
+            "2f",
+            "etcd-2",
+            "https://10.0.0.2:2379",
+            MemberVerdict.UNHEALTHY,
+            false,
+            false,
+            12345,
+            12001,
+            25_600_000,
+            16_384,
+            "3.4.23",
+            "etcd-2 (2f) is slow");
+    private static final MemberHealth UNSTARTED_LEARNER =
+            new MemberHealth("4f", "", null, MemberVerdict.UNSTARTED, false, true, 0, 0, 0, 0, "", null);
+
+    @Test
+    void health_noResponse_timesOutAsConfigured() throws IOException {
+        startAgent((request, connection) -> connection.awaitClose());
+
+        assertEquals(6, assertErrContains("request timed out", ctl("health", "--timeout", "200ms")));
+    }
+
+    @Test
+    void health_colorEnabled_addsOnlyEscapeSequences() throws IOException {
+        startAgent(json(healthyReport()));
+        String plain = ctl("health").out();
+        colorEnabled = true;
+
+        String colored = ctl("health").out();
+
+        assertTrue(colored.startsWith("Cluster cdf8 is \u001b[32mhealthy\u001b[m\n"), colored);
+        assertEquals(plain, colored.replaceAll("\u001b\\[[0-9]*m", ""));
+    }
+
+    @Test
+    void health_jsonOutput_printsReportUnchanged() throws IOException {
+        startAgent(json(healthyReport()));
+
+        assertEquals(
+                Messages.toPrettyJson(healthyReport()).strip(),
+                ctl("health", "-o", "JSON").out().strip());
+    }
+
+    @Test
+    void health_unhealthyAndUnstartedMembers_areListed() throws IOException {
+        ClusterHealth cluster = new ClusterHealth("cdf8", Verdict.DEGRADED, List.of("2 members are not healthy"));
+        startAgent(json(
+                new HealthReport(cluster, List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), HEALTHY_NODE, null, null)));
+
+        assertEquals(5, assertOutContains("""
+                ID  NAME    VERDICT    ROLE     VERSION  RAFT INDEX  APPLIED  DB SIZE   IN USE    ENDPOINT
+                2f  etcd-2  unhealthy  voter    3.4.23   12345       12001    24.4 MiB  16.0 KiB  https://10.0.0.2:2379
+                4f  -       unstarted  learner  -        -           -        -         -         -
+                etcd-2 (2f) is slow
+                """, ctl("health")));
+        assertEquals(new CtlResult(5, """
+                member 2f is unhealthy: got unhealthy result from https://10.0.0.2:2379
+                member 4f is unreachable: no available published client urls
+                cluster is degraded
+                """, ""), ctl("health", "-o", "classic"));
+    }
+
+    @Test
+    void health_nodeWorseThanCluster_reportsNodeFirstAndExitsDegraded() throws IOException {
+        UnitView unit = new UnitView("etcd.service", "systemd", "failed", "failed", null, null, 0, "exit-code");
+        NodeHealth node = node(Verdict.UNAVAILABLE, List.of("etcd exited with status 1"), unit, true);
+        startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)));
+
+        assertEquals(new CtlResult(5, """
+                Member etcd-1 (1f) on host1 is unavailable: etcd exited with status 1
+                Unit etcd.service is failed (failed), result exit-code
+                Cluster cdf8 is healthy
+
+                No member list is available.
+                """, ""), ctl("health"));
+        assertEquals(
+                new CtlResult(5, "cluster may be unhealthy: failed to list members\n", ""),
+                ctl("health", "-o", "classic"));
+    }
+
+    @Test
+    void health_checks_listsWarningsAndAllChecksInDetail() throws IOException {
+        startAgent(json(new HealthReport(
+                HEALTHY_CLUSTER,
+                List.of(),
+                HEALTHY_NODE,
+                null,
+                null,
+                List.of(
+                        check("quota-use", CheckState.CRITICAL, 80.0, "percent", "Defragment."),
+                        check("fsync-latency", CheckState.WARNING, 0.01, "seconds", null),
+                        check("certificate-expiry", CheckState.OK, 604_800.0, "seconds", null),
+                        check("peer-round-trip", CheckState.UNKNOWN, 0.1, "seconds", null)))));
+
+        String warnings = ctl("health").out();
+        CtlResult detail = ctl("health", "--detail");
+
+        assertTrue(warnings.endsWith("""
+
+                  critical  quota-use      Message.
+                                           Defragment.
+                  warning   fsync-latency  Message.
+                """), warnings);
+        for (String text : List.of(
+                "ok        certificate-expiry",
+                "unknown   peer-round-trip",
+                "Threshold: 80%. Rationale.",
+                "Threshold: 10 ms.",
+                "Threshold: 7 d.")) {
+            assertOutContains(text, detail);
+        }
+    }
+
+    private static CheckView check(
+            String id, CheckState state, double threshold, String unit, @Nullable String remedy) {
+        return new CheckView(id, state, "Message.", null, threshold, unit, "Rationale.", remedy);
+    }
+
+    @Test
+    void members_staleList_printsItsAge() throws IOException {
+        startAgent(json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER), true, 65_000)));
+
+        assertEquals(0, assertOutContains("This list is 1m05s old", ctl("members")));
+    }
+
+    @Test
+    void status_coordinationWarning_isPrinted() throws IOException {
+        startAgent(json(new NodeView(HEALTHY_NODE, HEALTHY_CLUSTER, null, null, null, "No quorum.")));
+
+        assertEquals(0, assertOutContains("Warning: No quorum.\n", ctl("status")));
+    }
+
+    @Test
+    void agents_noneRegistered_printsNoTable() throws IOException {
+        startAgent(json(new AgentsView(List.of())));
+
+        assertEquals(new CtlResult(0, "No agents are registered.\n", ""), ctl("agents"));
+    }
+
+    @Test
+    void diagnose_finding_printsEscapedLogLineAndRuledOutCauses() throws IOException {
+        FindingView finding = new FindingView(
+                "rolled-back",
+                "Diagnosis.",
+                "panic: \u001b[2J",
+                List.of("Reason."),
+                List.of(),
+                "Caution.",
+                RecoveryAdvice.RECOMMENDED);
+        startAgent(diagnosis(List.of(finding), List.of(new RuledOutView("wiped", "lastIndex(0)", "Data exists."))));
+
+        CtlResult result = ctl("diagnose");
+
+        assertOutContains("  Log:      panic: \\u001b[2J\n", result);
+        assertOutContains("Replacing the member fixes this.", result);
+        assertEquals(1, assertOutContains("Ruled out wiped: Data exists.\n  Log:      lastIndex(0)\n", result));
+        assertFalse(result.out().contains("last log line"), result.out());
+    }
+
+    @Test
+    void diagnose_unknownCause_printsLogTail() throws IOException {
+        startAgent(diagnosis(List.of(), List.of()));
+
+        assertEquals(1, assertOutContains("Last lines of the etcd log:\n  last log line\n", ctl("diagnose")));
+        assertEquals(1, assertOutContains("\"logTail\"", ctl("diagnose", "-o", "json")));
+    }
+
+    private static Script diagnosis(List<FindingView> findings, List<RuledOutView> ruledOut) {
+        return json(new DiagnosisReport(
+                "1f",
+                "etcd-1",
+                "host1",
+                false,
+                "Summary.",
+                findings,
+                ruledOut,
+                List.of("last log line"),
+                List.of(),
+                STARTED_AT));
+    }
+
+    @Test
+    void alarms_raisedByRemovedMember_marksIt() throws IOException {
+        startAgent(json(new AlarmsView(List.of(new AlarmView("9f", "", "NOSPACE", "Description.", "Remedy.")))));
+
+        assertOutContains("NOSPACE on 9f (not a member)\n", ctl("alarms"));
+    }
+
+    @Test
+    void acceptRollback_excludedMemberAndAbortedRollout_areReported() throws IOException {
+        startAgent(json(new AcceptedRollback("cdf8", 42, List.of("etcd-3"), "r-1")));
+
+        CtlResult result = ctl("accept-rollback", "--reason", "test", "--force");
+
+        assertOutContains("Rollout r-1 was aborted.", result);
+        assertEquals(0, assertOutContains("on etcd-3, run: etcd-agentctl recover --override data-unusable", result));
+    }
+
+    @Test
+    void backupList_scheduled_printsLatestBackupAndLastError() throws IOException {
+        startAgent(
+                json(new BackupsView(
+                        "/b",
+                        21_600L,
+                        new LatestBackup("1f", "etcd-1", "host1", "a.db", 7_500),
+                        List.of(),
+                        null,
+                        "The disk is full.")),
+                json(new BackupsView("/b", 21_600L, null, List.of(), null, null)));
+
+        assertEquals("""
+                Latest backup of the cluster: a.db on host1, 2h05m old
+                Backup interval: 6h00m
+                No backups in /b on this node.
+                Warning: The disk is full.
+                """, ctl("backup").out());
+        assertOutContains("No backup of the cluster has been recorded.", ctl("backup"));
+    }
+
+    @Test
+    void backupNow_agentRestarted_reportsUnknownResult() throws IOException {
+        startAgent(
+                json(new BackupsView(
+                        "/b", null, null, List.of(), new BackupTask("1", OperationState.RUNNING, ""), null)),
+                json(new BackupsView("/b", null, null, List.of(), null, null)));
+
+        assertEquals(1, assertErrContains("Result unknown", ctl("backup", "now")));
+    }
+}

@@ -1,0 +1,62 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.ResponseFixtures.FAILED_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.OVERRIDDEN_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.PASSED_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.SOFT_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.operation;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.protocol.GatesReport;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.client.FakeAgent;
+import java.io.IOException;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+final class NoticeLayoutTest extends CtlFixture {
+
+    @Test
+    void result_listsOnlyFailedAndOverriddenGates() throws IOException {
+        startAgent(FakeAgent.json(operation(
+                OperationKind.STOP,
+                OperationState.REFUSED,
+                Phase.CHECK,
+                "Stop refused.",
+                PASSED_GATE,
+                FAILED_GATE,
+                OVERRIDDEN_GATE)));
+
+        assertEquals("""
+                Stop refused.
+                  others-healthy  etcd-3 is unreachable.
+                  no-alarm        NOSPACE is active. (overridden)
+                """, ctl("stop").out());
+    }
+
+    @Test
+    void gates_listsEveryGateWithStatus() throws IOException {
+        startAgent(FakeAgent.json(
+                new GatesReport("1f", "etcd-1", false, List.of(PASSED_GATE, FAILED_GATE, SOFT_GATE, OVERRIDDEN_GATE))));
+
+        assertEquals("""
+                etcd-1 (1f) cannot be restarted now.
+                  ok   one-leader      etcd-1 is the leader.
+                  FAIL others-healthy  etcd-3 is unreachable.
+                  FAIL no-alarm        NOSPACE is active. (can be overridden)
+                                       Free some space.
+                  SKIP no-alarm        NOSPACE is active. (overridden)
+                """, ctl("gates").out());
+    }
+
+    @Test
+    void nextSteps_duplicate_isPrintedOnce() {
+        NextStep step = new NextStep("On etcd-3, run", "etcd-agentctl diagnose");
+
+        assertEquals(
+                List.of("Next: on etcd-3, run: etcd-agentctl diagnose"), NoticeLayout.nextSteps(List.of(step, step)));
+    }
+}

@@ -1,0 +1,140 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.ResponseFixtures.FAILED_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.PASSED_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.REFUSAL;
+import static io.etcdagent.ctl.ResponseFixtures.STARTED_AT;
+import static io.etcdagent.ctl.ResponseFixtures.event;
+import static io.etcdagent.ctl.ResponseFixtures.operation;
+import static io.etcdagent.ctl.ResponseFixtures.problem;
+import static io.etcdagent.protocol.OperationKind.REBOOT_LOCK;
+import static io.etcdagent.protocol.OperationKind.RESTART;
+import static io.etcdagent.protocol.OperationState.FAILED;
+import static io.etcdagent.protocol.OperationState.RUNNING;
+import static io.etcdagent.protocol.OperationState.SUCCEEDED;
+import static io.etcdagent.protocol.client.FakeAgent.json;
+import static io.etcdagent.protocol.client.FakeAgent.lines;
+import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.protocol.GatesReport;
+import io.etcdagent.protocol.LockView;
+import io.etcdagent.protocol.LockView.DisruptionView;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationsView;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.client.FakeAgent;
+import io.etcdagent.protocol.client.FakeAgent.Script;
+import io.etcdagent.protocol.json.Messages;
+import java.io.IOException;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+final class OperationCommandsTest extends CtlFixture {
+
+    private static final Script ACCEPTED = json(202, operation(RESTART, RUNNING, Phase.QUEUE, ""));
+    private static final OperationEvent QUEUED = event(1, RESTART, RUNNING, Phase.QUEUE, "waiting for the lock");
+    private static final OperationEvent STOPPING = event(3, RESTART, RUNNING, Phase.STOP, "stopping etcd");
+    private static final OperationEvent FINISHED = event(60, RESTART, SUCCEEDED, Phase.CLEANUP, "Restarted.");
+    private static final String PROGRESS = """
+            Restart on etcd-1 (1f), operation op-7
+               1.1s  queue        waiting for the lock
+               3.3s  stop         stopping etcd
+            Restarted.
+            """;
+
+    private static final Script REBOOT_LOCK_HELD = json(new LockView(
+            null,
+            List.of(),
+            new DisruptionView(
+                    "op-7", REBOOT_LOCK, "1f", "etcd-1", "host1", Phase.HOOK, "", "uid 0", STARTED_AT, 4500)));
+
+    @Test
+    void restart_repeatedMessage_isPrintedOnce() throws IOException {
+        startAgent(
+                ACCEPTED,
+                lines(QUEUED, event(2, RESTART, RUNNING, Phase.QUEUE, "waiting for the lock"), STOPPING, FINISHED));
+
+        assertEquals(new CtlResult(0, PROGRESS, ""), ctl("restart"));
+    }
+
+    @Test
+    void restart_jsonOutput_printsOneLinePerEvent() throws IOException {
+        startAgent(ACCEPTED, lines(QUEUED, FINISHED));
+
+        assertEquals(
+                new CtlResult(0, Messages.toJson(QUEUED) + "\n" + Messages.toJson(FINISHED) + "\n", ""),
+                ctl("restart", "-o", "json"));
+    }
+
+    @Test
+    void restart_connectionLost_reconnectsAndSkipsReplayedEvents() throws IOException {
+        startAgent(
+                ACCEPTED,
+                truncatedLines(QUEUED, STOPPING),
+                FakeAgent.problem(503, problem(503, "unavailable", "No quorum.")),
+                lines(QUEUED, STOPPING, FINISHED));
+
+        CtlResult result = ctl("restart");
+
+        assertEquals(PROGRESS, result.out());
+        assertErrContains("Reconnecting for up to 10m00s.", result);
+        assertEquals(0, assertErrContains("Reconnected to the agent.", result));
+    }
+
+    @Test
+    void restart_operationUnknownAfterReconnect_reportsUnknownResult() throws IOException {
+        startAgent(
+                ACCEPTED,
+                truncatedLines(STOPPING),
+                FakeAgent.problem(404, problem(404, "not-found", "No such operation.")));
+
+        CtlResult result = ctl("restart");
+
+        assertErrContains("Result unknown", result);
+        assertEquals(6, assertErrContains(": etcd-agentctl status\n", result));
+    }
+
+    @Test
+    void restart_controlCharactersInResult_areEscaped() throws IOException {
+        startAgent(json(operation(RESTART, FAILED, Phase.STOP, "a\u001b[2Jb\nc\u009bd")));
+
+        assertEquals(new CtlResult(1, "a\\u001b[2Jb c\\u009bd\n", ""), ctl("restart"));
+    }
+
+    @Test
+    void restart_dryRunWithoutGates_printsOnlyResult() throws IOException {
+        startAgent(json(operation(RESTART, SUCCEEDED, Phase.QUEUE, "No reboot is required.")));
+
+        assertEquals(
+                new CtlResult(0, "No reboot is required.\n", ""),
+                ctl("restart", "--reboot", "--if-required", "--dry-run"));
+    }
+
+    @Test
+    void rebootLockAcquire_heldAndOtherMemberFailed_refuses() throws IOException {
+        startAgent(
+                REBOOT_LOCK_HELD,
+                rebootLockOperation(SUCCEEDED),
+                json(new GatesReport("1f", "etcd-1", false, List.of(PASSED_GATE, FAILED_GATE))));
+
+        CtlResult result = ctl("reboot-lock", "acquire");
+
+        assertErrContains("Do not reboot this host now.", result);
+        assertEquals(3, assertErrContains(FAILED_GATE.evidence(), result));
+    }
+
+    /** The agent is about to remove the record of a failed acquisition. */
+    @Test
+    void rebootLockAcquire_recordOfFailedAcquisition_isNotTreatedAsHeld() throws IOException {
+        FakeAgent agent = startAgent(REBOOT_LOCK_HELD, rebootLockOperation(FAILED), REFUSAL);
+
+        assertEquals(3, ctl("reboot-lock", "acquire").exitCode());
+        assertEquals("POST", agent.requests().get(2).method());
+    }
+
+    private static Script rebootLockOperation(OperationState state) {
+        return json(new OperationsView(List.of(operation(REBOOT_LOCK, state, Phase.HOOK, ""))));
+    }
+}

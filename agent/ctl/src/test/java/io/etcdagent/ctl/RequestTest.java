@@ -1,0 +1,227 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.ResponseFixtures.FAILED_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.operation;
+import static io.etcdagent.ctl.ResponseFixtures.rollout;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.params.provider.Arguments.arguments;
+
+import io.etcdagent.protocol.AcceptRollbackRequest;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.LockView;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.UnlockRequest;
+import io.etcdagent.protocol.client.FakeAgent;
+import io.etcdagent.protocol.client.FakeAgent.RecordedRequest;
+import io.etcdagent.protocol.json.Messages;
+import java.io.IOException;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Checks which requests a command line sends. */
+final class RequestTest extends CtlFixture {
+
+    static Stream<Arguments> requestBodies() {
+        OperationRequest restart = OperationRequest.of(OperationKind.RESTART);
+        OperationRequest rebuild = OperationRequest.of(OperationKind.REBUILD);
+        RolloutRequest rollingRestart = RolloutRequest.of(RolloutKind.RESTART);
+        return Stream.of(
+                arguments("restart", restart),
+                arguments(
+                        "restart --reason 'new certificates' --hook upgrade --settle 2s --override no-alarm",
+                        restart.withReason("new certificates")
+                                .withHook("upgrade")
+                                .withSettleSeconds(2.0)
+                                .withOverrides(List.of("no-alarm"))),
+                arguments("restart --reboot", restart.withHook("reboot")),
+                arguments(
+                        "restart --reboot --if-required --dry-run",
+                        restart.withHook("reboot-if-required").withDryRun(true)),
+                arguments(
+                        "stop --dry-run",
+                        OperationRequest.of(OperationKind.STOP).withDryRun(true)),
+                arguments(
+                        "start --settle 30s --override settled --reason test",
+                        OperationRequest.of(OperationKind.START)
+                                .withSettleSeconds(30.0)
+                                .withOverrides(List.of("settled"))
+                                .withReason("test")),
+                arguments(
+                        "defragment --allow-outage",
+                        OperationRequest.of(OperationKind.DEFRAGMENT).withAllowOutage(true)),
+                arguments(
+                        "recover --dry-run",
+                        OperationRequest.of(OperationKind.RECOVER).withDryRun(true)),
+                arguments(
+                        "recover -y --settle 2500ms --override data-unusable --reason test",
+                        OperationRequest.of(OperationKind.RECOVER)
+                                .withSettleSeconds(2.5)
+                                .withOverrides(List.of("data-unusable"))
+                                .withReason("test")),
+                arguments(
+                        "rebuild --dry-run --backup b.db",
+                        rebuild.withDryRun(true).withBackup("b.db")),
+                arguments(
+                        "rebuild --confirm prod --override latest-data --reason test",
+                        rebuild.withCluster("prod")
+                                .withOverrides(List.of("latest-data"))
+                                .withReason("test")),
+                arguments(
+                        "alarms clear -y --keep-revisions 1000 --reason test",
+                        OperationRequest.of(OperationKind.CLEAR_ALARM)
+                                .withKeepRevisions(1000L)
+                                .withReason("test")),
+                arguments("rolling-restart --dry-run", rollingRestart.withDryRun(true)),
+                arguments(
+                        "rolling-restart -y --detach --window 'Sat 02:00-05:00' --reason test",
+                        rollingRestart.withWindow("Sat 02:00-05:00").withReason("test")),
+                arguments(
+                        "rolling-restart -y --members 'etcd-1, 2f' --if-version-older-than 3.5.21 --failure-budget 2 --hook upgrade --settle 10s",
+                        rollingRestart
+                                .withMembers(List.of("etcd-1", "2f"))
+                                .withIfVersionOlderThan("3.5.21")
+                                .withFailureBudget(2)
+                                .withHook("upgrade")
+                                .withSettleSeconds(10.0)),
+                arguments(
+                        "defragment --cluster --dry-run --reason test",
+                        RolloutRequest.of(RolloutKind.DEFRAGMENT)
+                                .withDryRun(true)
+                                .withReason("test")),
+                arguments("accept-rollback --reason test", new AcceptRollbackRequest("test", false)),
+                arguments("accept-rollback --reason test --force", new AcceptRollbackRequest("test", true)),
+                arguments("unlock op-8 --reason test", new UnlockRequest("op-8", "test", false)),
+                arguments("unlock op-8 --force --reason test", new UnlockRequest("op-8", "test", true)),
+                arguments("backup now", new BackupRequest(false)),
+                arguments("backup verify", new BackupRequest(true)));
+    }
+
+    @ParameterizedTest
+    @MethodSource("requestBodies")
+    void options_areSentInRequestBody(String commandLine, Record expected) throws IOException {
+        FakeAgent agent = startAgent(ResponseFixtures.REFUSAL);
+
+        assertEquals(ExitCode.REFUSED.code(), ctl(CtlRun.split(commandLine)).exitCode());
+
+        assertEquals(List.of(Messages.toJson(expected)), bodies(agent));
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', quoteCharacter = '"', textBlock = """
+            health                                   | /v1/health?fresh=true
+            get /\\x00                               | /v1/keys/%2F%00
+            keys /a\\\\b\\x01                        | /v1/keys?prefix=%2Fa%5Cb%01
+            keys --consistency=s --rev 7 --keys-only | /v1/keys?prefix=&revision=7&consistency=s&keysOnly=true
+            leases --consistency=s                   | /v1/leases?consistency=s
+            tables /x                                | /v1/tables?prefix=%2Fx&depth=2
+            tables --depth 3                         | /v1/tables?prefix=&depth=3
+            watch ''                                 | /v1/watch?prefix=
+            watch $a\\x00 --rev 7                    | /v1/watch?prefix=%24a%00&revision=7
+            snapshot etcd.db --from etcd-2           | /v1/snapshot?member=etcd-2
+            """)
+    void options_areSentInRequestTarget(String commandLine, String target) throws IOException {
+        FakeAgent agent = startAgent(ResponseFixtures.REFUSAL);
+
+        ctl(CtlRun.split(commandLine));
+
+        assertEquals(
+                List.of(target),
+                agent.requests().stream().map(RecordedRequest::target).toList());
+    }
+
+    @Test
+    void rolloutPause_sendsIdOfCurrentRollout() throws IOException {
+        FakeAgent agent = startAgent(FakeAgent.json(rollout("r-1", RolloutState.RUNNING)));
+
+        ctl("rollout", "pause", "--reason", "test");
+
+        assertEquals(List.of("", Messages.toJson(new RolloutChangeRequest("r-1", "test"))), bodies(agent));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "recover,y,true",
+        "recover,YES,true",
+        "recover,'yes, but',false",
+        "recover,'',false",
+        "alarms clear,y,true",
+        "alarms clear,n,false",
+        "rebuild,prod,true",
+        "rebuild,'',false"
+    })
+    void prompt_sendsRealRequestOnlyIfConfirmed(String commandLine, String response, boolean confirmed)
+            throws IOException {
+        FakeAgent agent = startAgent(
+                FakeAgent.json(operation(OperationKind.RECOVER, OperationState.SUCCEEDED, Phase.CHECK, "Done.")));
+        input = response;
+
+        assertEquals(confirmed ? 0 : 1, ctl(CtlRun.split(commandLine)).exitCode());
+
+        assertEquals(confirmed ? List.of(true, false) : List.of(true), dryRunFlags(agent));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"recover", "alarms clear", "rebuild"})
+    void prompt_dryRunRefused_isSkipped(String commandLine) throws IOException {
+        FakeAgent agent = startAgent(FakeAgent.json(
+                operation(OperationKind.RECOVER, OperationState.REFUSED, Phase.CHECK, "Refused.", FAILED_GATE)));
+        input = "y";
+
+        CtlResult result = ctl(CtlRun.split(commandLine));
+
+        assertEquals(3, result.exitCode());
+        assertEquals("", result.err());
+        assertEquals(List.of(true), dryRunFlags(agent));
+    }
+
+    @Test
+    void rebuild_sendsTypedClusterName() throws IOException {
+        FakeAgent agent = startAgent(
+                FakeAgent.json(operation(OperationKind.REBUILD, OperationState.SUCCEEDED, Phase.CHECK, "Done.")));
+        input = "prod";
+
+        ctl("rebuild", "--backup", "b.db");
+
+        assertEquals(
+                Messages.toJson(OperationRequest.of(OperationKind.REBUILD)
+                        .withBackup("b.db")
+                        .withCluster("prod")),
+                bodies(agent).get(1));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"y", "op-8 now", ""})
+    void forcedUnlock_wrongIdTyped_sendsNoUnlockRequest(String response) throws IOException {
+        FakeAgent agent = startAgent(FakeAgent.json(new LockView(null, List.of(), null)));
+        input = response;
+
+        assertEquals(1, ctl("unlock", "op-8", "--force", "--reason", "test").exitCode());
+
+        assertEquals(
+                List.of("GET"),
+                agent.requests().stream().map(RecordedRequest::method).toList());
+    }
+
+    private static List<String> bodies(FakeAgent agent) {
+        return agent.requests().stream().map(RecordedRequest::body).toList();
+    }
+
+    private static List<Boolean> dryRunFlags(FakeAgent agent) {
+        return bodies(agent).stream()
+                .map(body -> body.contains("\"dryRun\":true"))
+                .toList();
+    }
+}

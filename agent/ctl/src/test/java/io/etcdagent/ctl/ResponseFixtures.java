@@ -1,0 +1,119 @@
+package io.etcdagent.ctl;
+
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.HealthReport.NodeHealth;
+import io.etcdagent.protocol.HealthReport.UnitView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.FakeAgent;
+import io.etcdagent.protocol.client.FakeAgent.Script;
+import java.time.Instant;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Responses for a {@link FakeAgent}, for states that a real agent cannot be put into reliably. */
+final class ResponseFixtures {
+
+    static final Instant NOW = Instant.parse("2026-11-23T03:01:05Z");
+    static final String STARTED_AT = "2026-11-23T03:00:00Z";
+    static final String ENDED_AT = "2026-11-23T03:00:12Z";
+
+    static final GateView PASSED_GATE =
+            new GateView(GateId.ONE_LEADER, true, true, "etcd-1 is the leader.", null, false);
+    static final GateView FAILED_GATE =
+            new GateView(GateId.OTHERS_HEALTHY, true, false, "etcd-3 is unreachable.", null, false);
+    static final GateView SOFT_GATE =
+            new GateView(GateId.NO_ALARM, false, false, "NOSPACE is active.", "Free some space.", false);
+    static final GateView OVERRIDDEN_GATE =
+            new GateView(GateId.NO_ALARM, false, true, "NOSPACE is active.", null, true);
+
+    static final Script REFUSAL = FakeAgent.problem(
+            409, Problem.of("/problems/refused-by-gate", "Refused", 409, "Refused.", List.of(FAILED_GATE)));
+
+    static final ClusterHealth HEALTHY_CLUSTER = new ClusterHealth("cdf8", Verdict.HEALTHY, List.of());
+    static final NodeHealth HEALTHY_NODE = node(
+            Verdict.HEALTHY,
+            List.of(),
+            new UnitView("etcd.service", "systemd", "active", "running", "0f3a", STARTED_AT, 4711, "success"),
+            false);
+
+    private ResponseFixtures() {}
+
+    static Problem problem(int status, String type, String detail) {
+        return Problem.of("/problems/" + type, "Title", status, detail, null);
+    }
+
+    static NodeHealth node(Verdict verdict, List<String> reasons, UnitView unit, boolean stale) {
+        return new NodeHealth("1f", "etcd-1", "host1", verdict, reasons, unit, STARTED_AT, 12, stale, "0.1.0", null);
+    }
+
+    static HealthReport healthyReport() {
+        return new HealthReport(HEALTHY_CLUSTER, List.of(), HEALTHY_NODE, null, null);
+    }
+
+    /** Returns operation {@code op-7}. Once it has finished, the message is also the summary of its notice. */
+    static OperationView operation(
+            OperationKind kind, OperationState state, Phase phase, String message, GateView... gates) {
+        Notice notice = state == OperationState.RUNNING ? null : Notice.of(message);
+        return new OperationView(
+                "op-7",
+                kind,
+                "1f",
+                "etcd-1",
+                state,
+                phase,
+                message,
+                "uid 0",
+                "",
+                STARTED_AT,
+                null,
+                List.of(gates),
+                null,
+                notice);
+    }
+
+    static OperationEvent event(long sequence, OperationKind kind, OperationState state, Phase phase, String message) {
+        return new OperationEvent(sequence, STARTED_AT, sequence * 1100, operation(kind, state, phase, message));
+    }
+
+    static RolloutMemberView member(
+            int number, RolloutMemberState state, @Nullable Phase phase, String message, GateView... gates) {
+        boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
+        boolean ended = started && state != RolloutMemberState.RUNNING;
+        return new RolloutMemberView(
+                number + "f",
+                "etcd-" + number,
+                state,
+                phase,
+                message,
+                started ? STARTED_AT : null,
+                ended ? ENDED_AT : null,
+                List.of(gates),
+                List.of(),
+                null,
+                null);
+    }
+
+    static RolloutView rollout(String id, RolloutState state, RolloutMemberView... members) {
+        return RolloutView.builder(id, RolloutKind.RESTART, "uid 0", STARTED_AT)
+                .state(state)
+                .notice(Notice.of("State: " + state.wireName() + "."))
+                .settleMillis(2000)
+                .members(List.of(members))
+                .build();
+    }
+}

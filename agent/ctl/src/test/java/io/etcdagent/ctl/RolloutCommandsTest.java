@@ -1,0 +1,208 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.ResponseFixtures.ENDED_AT;
+import static io.etcdagent.ctl.ResponseFixtures.FAILED_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.PASSED_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.SOFT_GATE;
+import static io.etcdagent.ctl.ResponseFixtures.STARTED_AT;
+import static io.etcdagent.ctl.ResponseFixtures.member;
+import static io.etcdagent.ctl.ResponseFixtures.rollout;
+import static io.etcdagent.protocol.RolloutView.RolloutMemberState.FAILED;
+import static io.etcdagent.protocol.RolloutView.RolloutMemberState.PENDING;
+import static io.etcdagent.protocol.RolloutView.RolloutMemberState.RUNNING;
+import static io.etcdagent.protocol.RolloutView.RolloutMemberState.SKIPPED;
+import static io.etcdagent.protocol.RolloutView.RolloutMemberState.SUCCEEDED;
+import static io.etcdagent.protocol.client.FakeAgent.json;
+import static io.etcdagent.protocol.client.FakeAgent.lines;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.RolloutsView;
+import io.etcdagent.protocol.client.FakeAgent;
+import io.etcdagent.protocol.json.Messages;
+import java.io.IOException;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+final class RolloutCommandsTest extends CtlFixture {
+
+    private static final RolloutMemberView FIRST_STOPPING = member(1, RUNNING, Phase.STOP, "stopping etcd");
+    private static final RolloutMemberView FIRST_SUCCEEDED = member(1, SUCCEEDED, Phase.CLEANUP, "");
+    private static final RolloutMemberView SECOND_PENDING = member(2, PENDING, null, "");
+    private static final RolloutView IN_PROGRESS = rollout("r-1", RolloutState.RUNNING, FIRST_STOPPING, SECOND_PENDING);
+    private static final RolloutView FINISHED =
+            rollout("r-1", RolloutState.SUCCEEDED, FIRST_SUCCEEDED, member(2, SUCCEEDED, Phase.CLEANUP, ""));
+
+    @Test
+    void rollingRestart_onTerminal_redrawsInPlace() throws IOException {
+        tty = true;
+        startAgent(json(202, IN_PROGRESS), lines(IN_PROGRESS, FINISHED));
+
+        String out = ctl("rolling-restart", "-y").out();
+
+        assertTrue(out.contains("\u001b[4A\r\u001b[J"), out);
+        assertTrue(out.contains("  .  etcd-2  2f  pending\n"), out);
+        assertTrue(out.contains("  +  etcd-1  1f  succeeded  12.0s\n"), out);
+        assertTrue(out.endsWith("\u001b[?7hState: succeeded.\n"), out);
+    }
+
+    @Test
+    void rollingRestart_inPipe_printsOneLinePerChangeOfBlockingGates() throws IOException {
+        startAgent(
+                json(202, IN_PROGRESS),
+                lines(
+                        waiting(Phase.CHECK, "9000 entries behind", FAILED_GATE),
+                        waiting(Phase.CHECK, "12 entries behind", FAILED_GATE),
+                        IN_PROGRESS,
+                        waiting(Phase.VERIFY, "waiting for no-alarm", SOFT_GATE),
+                        FINISHED));
+
+        assertEquals(new CtlResult(0, """
+                Rolling restart r-1
+                  Requested at 2026-11-23T03:00:00Z by uid 0
+                  > etcd-1 (1f) restarting: 9000 entries behind
+                  > etcd-1 (1f) restarting
+                  + etcd-1 (1f) restarted (12.0s)
+                  + etcd-2 (2f) restarted (12.0s)
+                State: succeeded.
+                """, ""), ctl("rolling-restart", "-y"));
+    }
+
+    private static RolloutView waiting(Phase phase, String message, GateView gate) {
+        return rollout("r-1", RolloutState.RUNNING, member(1, RUNNING, phase, message, gate), SECOND_PENDING);
+    }
+
+    @Test
+    void rollingRestart_jsonOutput_printsOneLinePerState() throws IOException {
+        startAgent(json(202, IN_PROGRESS), lines(IN_PROGRESS, FINISHED));
+
+        assertEquals(
+                new CtlResult(0, Messages.toJson(IN_PROGRESS) + "\n" + Messages.toJson(FINISHED) + "\n", ""),
+                ctl("rolling-restart", "-y", "-o", "json"));
+    }
+
+    @Test
+    void rollingRestart_detach_doesNotWatch() throws IOException {
+        FakeAgent agent = startAgent(json(202, IN_PROGRESS));
+
+        assertEquals(0, assertOutContains(": etcd-agentctl rollout watch\n", ctl("rolling-restart", "-y", "--detach")));
+        assertEquals(1, agent.requests().size());
+    }
+
+    @Test
+    void rollingRestart_replacedByAnotherRollout_fails() throws IOException {
+        startAgent(json(202, IN_PROGRESS), lines(rollout("r-2", RolloutState.SUCCEEDED)));
+
+        assertEquals(1, assertErrContains("was replaced by r-2", ctl("rolling-restart", "-y")));
+    }
+
+    @Test
+    void watch_aborted_waitsForCurrentMember() throws IOException {
+        RolloutView aborted = rollout("r-1", RolloutState.ABORTED, FIRST_STOPPING);
+        startAgent(json(aborted), lines(aborted, rollout("r-1", RolloutState.ABORTED, FIRST_SUCCEEDED)));
+
+        assertEquals(1, assertOutContains("+ etcd-1 (1f) restarted", ctl("rollout", "watch")));
+    }
+
+    @Test
+    void status_aborted_printsFailureDetailsAndCommandForRemainingMembers() throws IOException {
+        RolloutMemberView failed = new RolloutMemberView(
+                "2f",
+                "etcd-2",
+                FAILED,
+                Phase.VERIFY,
+                "Not healthy.",
+                STARTED_AT,
+                ENDED_AT,
+                List.of(PASSED_GATE, FAILED_GATE),
+                List.of("panic: \u001b[31m"),
+                null,
+                null);
+        startAgent(json(rollout(
+                        "r-1",
+                        RolloutState.ABORTED,
+                        FIRST_SUCCEEDED,
+                        failed,
+                        member(3, PENDING, null, ""),
+                        member(4, SKIPPED, null, "Up to date."))
+                .toBuilder()
+                .hook("upgrade")
+                .failureBudget(1)
+                .ifVersionOlderThan("3.5.21")
+                .notes(List.of("etcd-5 joined."))
+                .build()));
+
+        assertEquals("""
+                State: aborted.
+                  1 of 3 members restarted, 1 failed, 1 skipped, 1 not attempted.
+                  Requested at 2026-11-23T03:00:00Z by uid 0 with --hook upgrade --if-version-older-than 3.5.21 --failure-budget 1
+                  +  etcd-1  1f  succeeded  12.0s
+                  x  etcd-2  2f  failed     12.0s  Not healthy.
+                  .  etcd-3  3f  pending
+                  -  etcd-4  4f  skipped           Up to date.
+                Note: etcd-5 joined.
+                Failed gates on etcd-2 (2f):
+                  others-healthy  etcd-3 is unreachable.
+                Last lines of the etcd log on etcd-2 (2f):
+                  panic: \\u001b[31m
+                Next: to plan a rollout for the remaining members: etcd-agentctl rolling-restart --members 2f,3f \
+                --hook upgrade --failure-budget 1 --if-version-older-than 3.5.21 --dry-run
+                """, ctl("rollout").out());
+    }
+
+    @Test
+    void status_defragmentation_printsFreedSpace() throws IOException {
+        startAgent(json(rollout("r-1", RolloutState.SUCCEEDED, defragmented(28 << 20), defragmented(41 << 20))));
+
+        CtlResult result = ctl("rollout");
+
+        assertOutContains("freed 12.0 MiB (40.0 MiB -> 28.0 MiB)", result);
+        assertOutContains("freed nothing (40.0 MiB -> 41.0 MiB)", result);
+    }
+
+    private static RolloutMemberView defragmented(long bytesAfter) {
+        return new RolloutMemberView(
+                "1f",
+                "etcd-1",
+                SUCCEEDED,
+                Phase.CLEANUP,
+                "",
+                STARTED_AT,
+                ENDED_AT,
+                List.of(),
+                List.of(),
+                new DbSizeChange(40 << 20, bytesAfter),
+                null);
+    }
+
+    @Test
+    void statusAndHistory_escapeControlSequencesInAllFields() throws IOException {
+        String text = "\u001b]0;x\u0007";
+        RolloutView rollout = RolloutView.builder(text, RolloutKind.RESTART, text, text)
+                .state(RolloutState.PAUSED)
+                .notice(Notice.of(text).withDetail(text).withNext(text, text))
+                .reason(text)
+                .hook(text)
+                .ifVersionOlderThan(text)
+                .pause(new RolloutPause(text, text, text))
+                .notes(List.of(text))
+                .members(List.of(member(1, RUNNING, Phase.STOP, text), member(2, FAILED, Phase.STOP, text)))
+                .build();
+        startAgent(json(rollout), json(new RolloutsView(List.of(rollout))));
+
+        for (CtlResult result : List.of(ctl("rollout"), ctl("rollout", "history"))) {
+            assertEquals(0, assertOutContains("\\u001b]0;x\\u0007", result));
+            assertFalse(result.out().contains("\u001b"), result.out());
+        }
+    }
+}

@@ -1,0 +1,208 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.GoldenCluster.TIMEOUT;
+
+import io.etcdagent.ctl.GoldenCluster.Node;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.FaultPoints;
+import java.io.IOException;
+import java.util.List;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+
+/** Transcripts of commands that leave a three-member cluster healthy. The tests share one cluster and may run in any order. */
+final class SharedClusterGoldenIT {
+
+    private static GoldenCluster cluster;
+    private static Node leader;
+    private static Node follower;
+    private static Node otherFollower;
+
+    @BeforeAll
+    static void startCluster() throws Exception {
+        cluster = new GoldenCluster(3);
+        leader = cluster.node(1);
+        follower = cluster.node(2);
+        otherFollower = cluster.node(3);
+    }
+
+    @AfterAll
+    static void stopCluster() throws IOException {
+        cluster.close();
+    }
+
+    @Test
+    void inspect_healthyCluster_matchesGoldenFile() throws Exception {
+        cluster.record("healthy-cluster");
+        cluster.run(follower, "health");
+        cluster.run(follower, "health -o classic");
+        cluster.run(follower, "members");
+        cluster.run(follower, "status");
+        cluster.run(follower, "agents");
+        cluster.run(follower, "gates");
+        cluster.run(follower, "diagnose");
+        cluster.run(follower, "alarms");
+        cluster.run(follower, "alarms list");
+        cluster.run(follower, "lock");
+        cluster.run(follower, "lock -o json");
+        cluster.run(follower, "unlock");
+        cluster.comment("Repairs are refused, or have nothing to do.");
+        cluster.run(follower, "start");
+        cluster.run(follower, "recover -y");
+        cluster.run(follower, "rebuild --confirm prod");
+        cluster.run(follower, "alarms clear -y");
+        cluster.run(follower, "unlock no-such-operation --reason test");
+        cluster.run(follower, "cancel no-such-operation");
+        cluster.verify();
+    }
+
+    @Test
+    void restart_matchesGoldenFile() throws Exception {
+        cluster.record("restart");
+        cluster.run(follower, "restart --dry-run");
+        cluster.run(leader, "restart --settle 0s --reason 'new certificates'");
+        cluster.awaitIdle();
+        cluster.comment("The hook fails.");
+        Commands.writeScript(
+                follower.agent().hookDirectory().resolve("upgrade"),
+                "echo 'E: Unable to locate package etcd'; exit 100");
+        cluster.run(follower, "restart --hook upgrade --settle 0s");
+        cluster.awaitIdle();
+        cluster.comment("Invalid requests.");
+        cluster.run(follower, "restart --hook missing");
+        cluster.run(follower, "restart --reboot");
+        cluster.run(follower, "restart --override no-such-gate --reason test");
+        cluster.run(follower, "restart --override others-healthy --reason test");
+        cluster.run(follower, "defragment --dry-run");
+        cluster.run(follower, "defragment");
+        cluster.verify();
+    }
+
+    @Test
+    void restart_lockHeld_matchesGoldenFile() throws Exception {
+        cluster.record("lock-held");
+        FaultPoints faultPoints = FaultPoints.of(follower.agent());
+        faultPoints.arm("check.before");
+        CtlRun holder = cluster.start(follower, "restart --reason 'new certificates'");
+        faultPoints.awaitReached();
+        CtlRun waiter = cluster.start(otherFollower, "restart --reason 'new kernel'");
+        Await.until(
+                "the second restart is queued",
+                TIMEOUT,
+                () -> !leader.agent().client().lock().queue().isEmpty());
+        waiter.awaitOutput("new certificates");
+        cluster.comment("etcd-2 holds the restart lock, and etcd-3 is waiting for it.");
+        cluster.run(leader, "lock");
+        cluster.run(otherFollower, "status");
+        cluster.run(leader, "restart --dry-run");
+        cluster.run(follower, "stop");
+        cluster.run(otherFollower, "cancel " + latestOperationId(otherFollower));
+        cluster.comment("The output of the canceled restart.");
+        cluster.await(otherFollower, waiter);
+        faultPoints.releaseUntil("etcd-start.after");
+        faultPoints.awaitReached();
+        cluster.comment("etcd-2 has been stopped by now.");
+        cluster.run(follower, "cancel " + latestOperationId(follower));
+        faultPoints.disarm();
+        holder.awaitExit();
+        cluster.verify();
+    }
+
+    @Test
+    void stopAndStart_matchesGoldenFile() throws Exception {
+        cluster.record("maintenance");
+        cluster.run(follower, "stop --dry-run");
+        cluster.run(follower, "stop --reason 'more memory'");
+        String operationId = latestOperationId(follower);
+        awaitDisruption();
+        cluster.run(leader, "health");
+        cluster.run(follower, "status");
+        cluster.run(follower, "diagnose");
+        cluster.run(leader, "lock");
+        cluster.run(leader, "restart");
+        cluster.run(leader, "rolling-restart -y");
+        cluster.run(follower, "reboot-lock release");
+        cluster.run(leader, "unlock");
+        cluster.run(leader, "unlock " + operationId + " --reason test");
+        cluster.run(follower, "unlock " + operationId + " --reason test");
+        cluster.run(leader, "unlock " + operationId + " --force --reason test", "y");
+        cluster.run(follower, "start --settle 0s");
+        cluster.verify();
+    }
+
+    @Test
+    void rebootLock_matchesGoldenFile() throws Exception {
+        cluster.record("reboot-lock");
+        cluster.run(follower, "reboot-lock acquire --reason 'new kernel'");
+        awaitDisruption();
+        cluster.run(follower, "reboot-lock acquire");
+        cluster.run(otherFollower, "reboot-lock acquire");
+        cluster.run(follower, "reboot-lock release --settle 0s");
+        cluster.awaitIdle();
+        cluster.comment("The host acquires the lock again and is then considered lost.");
+        cluster.start(follower, "reboot-lock acquire").awaitExit();
+        String operationId = latestOperationId(follower);
+        cluster.run(leader, "unlock " + operationId + " --force --reason 'host lost'", operationId);
+        cluster.start(follower, "start --settle 0s").awaitExit();
+        cluster.verify();
+    }
+
+    @Test
+    void rollout_matchesGoldenFile() throws Exception {
+        cluster.record("rollout");
+        cluster.run(follower, "rollout");
+        cluster.run(follower, "rollout history");
+        cluster.run(follower, "rolling-restart --dry-run");
+        cluster.run(follower, "rolling-restart", "n");
+        cluster.run(follower, "rolling-restart -y --members no-such-member");
+        cluster.run(follower, "rolling-restart -y --window never");
+        cluster.run(follower, "rolling-restart -y --hook missing");
+        cluster.run(follower, "rolling-restart -y --settle 0s --reason 'new certificates'");
+        cluster.awaitIdle();
+        cluster.run(follower, "rollout watch");
+        cluster.run(follower, "rollout abort");
+
+        cluster.comment("The hook fails on the first member.");
+        for (Node node : List.of(leader, follower, otherFollower)) {
+            Commands.writeScript(node.agent().hookDirectory().resolve("patch"), "echo 'disk full'; exit 1");
+        }
+        cluster.run(follower, "rolling-restart -y --hook patch --settle 0s --reason 'security update'");
+        cluster.awaitIdle();
+        cluster.run(leader, "rollout status");
+        cluster.run(leader, "status");
+        cluster.run(leader, "rolling-restart -y");
+        FaultPoints faultPoints = FaultPoints.of(follower.agent());
+        faultPoints.arm("etcd-stop.after");
+        Commands.writeScript(follower.agent().hookDirectory().resolve("patch"), "true");
+        cluster.run(leader, "rollout resume");
+        faultPoints.awaitReached();
+        cluster.run(leader, "rollout pause --reason 'disk alert'");
+        faultPoints.disarm();
+        Await.until(
+                "the rollout is idle",
+                TIMEOUT,
+                () -> leader.agent().client().rollout().isIdle());
+        cluster.run(leader, "rollout watch");
+        cluster.run(leader, "rollout abort --reason 'wrong patch'");
+        cluster.run(leader, "rollout resume");
+        cluster.run(leader, "rollout pause");
+        cluster.run(leader, "defragment --cluster --reason 'after compaction'", "y");
+        cluster.run(leader, "rollout history");
+        cluster.verify();
+    }
+
+    private static void awaitDisruption() {
+        cluster.agents()
+                .all()
+                .forEach(agent -> Await.until(
+                        agent.name() + " reports the disruption record",
+                        TIMEOUT,
+                        () -> agent.client().freshHealth().disruption() != null));
+    }
+
+    private static String latestOperationId(Node node) throws Exception {
+        return node.agent().client().operations().operations().get(0).id();
+    }
+}

@@ -1,0 +1,209 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.GoldenCluster.TIMEOUT;
+
+import io.etcdagent.ctl.GoldenCluster.Node;
+import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.DataQuery;
+import io.etcdagent.protocol.client.DataStream;
+import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.FileTree;
+import io.etcdagent.testkit.LoopbackAddresses;
+import io.etcdagent.testkit.TestCertificates;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Transcripts that need an empty history or special settings, but only one member, which starts quickly. */
+final class SingleMemberGoldenIT {
+
+    @Test
+    void dataCommands_matchGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(1)) {
+            Node node = cluster.node(1);
+            Etcdctl etcdctl = node.etcdctl();
+            cluster.record("data");
+            etcdctl.run("put", "/app/config", "v1");
+            long firstRevision = etcdctl.revision();
+            etcdctl.run("put", "/app/config", "line 1\nline 2");
+            etcdctl.run("put", "/app/large", "x".repeat(600));
+            etcdctl.run("put", "/app/users/a\\b\u0001", "\u001b[2J");
+            cluster.run(node, "keys /app/");
+            cluster.run(node, "keys /app/config --keys-only --consistency=s");
+            cluster.run(node, "keys /app/config -o json");
+            cluster.run(node, "keys /none/");
+            cluster.run(node, "get /app/config");
+            cluster.run(node, "get /app/config --raw");
+            cluster.run(node, "get /app/config --rev " + firstRevision);
+            cluster.run(node, "get /app/large");
+            cluster.run(node, "get /app/large --full");
+            cluster.run(node, "get /none");
+            cluster.run(node, "get /none -o json");
+            cluster.run(node, "tables /app/");
+            cluster.run(node, "tables /none/");
+            cluster.run(node, "leases");
+            cluster.run(node, "users");
+            cluster.run(node, "roles");
+
+            etcdctl.run("del", "/app/large");
+            CtlRun watch = cluster.start(node, "watch /app/ --rev " + firstRevision);
+            watch.awaitOutput("DELETE");
+            try (DataStream ignored = node.agent().client().watch(DataQuery.all(), TIMEOUT)) {
+                cluster.comment("Two watches are already open.");
+                cluster.run(node, "watch /app/");
+            }
+            node.agent().restart();
+            cluster.comment("The agent is restarted during this watch.");
+            cluster.await(node, watch);
+            cluster.awaitIdle();
+
+            etcdctl.run("compact", Long.toString(etcdctl.revision()));
+            cluster.comment("The history was compacted.");
+            cluster.run(node, "keys /app/ --rev " + firstRevision);
+            cluster.run(node, "watch /app/ --rev " + firstRevision);
+
+            etcdctl.run("role", "add", "reader");
+            etcdctl.run("role", "grant-permission", "reader", "read", "/app/", "--prefix");
+            etcdctl.run("role", "grant-permission", "reader", "readwrite", "/status");
+            etcdctl.run("role", "add", "writer");
+            etcdctl.run("role", "grant-permission", "writer", "write", "", "--prefix");
+            etcdctl.run("user", "add", "root:secret");
+            etcdctl.run("user", "grant-role", "root", "reader");
+            cluster.run(node, "users");
+            cluster.run(node, "roles");
+            etcdctl.run("auth", "enable");
+            cluster.comment("Authentication is enabled, and the agent has no credentials.");
+            cluster.run(node, "keys /app/");
+            cluster.run(node, "users");
+            cluster.verify();
+        }
+    }
+
+    @Test
+    void operationsAndBackups_matchGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(1)) {
+            Node node = cluster.node(1);
+            cluster.record("single-member");
+            cluster.run(node, "operations");
+            cluster.run(node, "restart");
+            cluster.run(node, "restart --allow-outage --settle 0s --reason 'new certificates'");
+            cluster.awaitIdle();
+            cluster.run(node, "operations");
+            cluster.run(node, "accept-rollback --reason 'restored a snapshot'");
+            cluster.run(node, "snapshot " + cluster.directory().resolve("etcd.db"));
+            cluster.run(
+                    node,
+                    "snapshot --from no-such-member " + cluster.directory().resolve("other.db"));
+            cluster.run(node, "backup");
+            cluster.run(node, "backup now");
+            cluster.run(node, "backup verify");
+            BackupsView backups = node.agent().client().backups();
+            Path backup = Path.of(backups.directory(), backups.backups().get(0).file());
+            byte[] bytes = Files.readAllBytes(backup);
+            bytes[bytes.length - 1] ^= 1;
+            Files.write(backup, bytes);
+            cluster.comment("A bit of the backup has flipped.");
+            cluster.run(node, "backup verify");
+            cluster.run(node, "backup list");
+            node.agent().terminate();
+            cluster.comment("The agent is stopped.");
+            for (String command : List.of("members", "operations", "backup list")) {
+                cluster.transcript().add("etcd-1", CtlRun.start(node.agent().socket(), command));
+            }
+            cluster.verify();
+        }
+    }
+
+    @Test
+    void alarms_quotaExceeded_matchesGoldenFile() throws Exception {
+        AgentsSetup setup = AgentsSetup.of(1).withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", "1048576"));
+        try (GoldenCluster cluster = new GoldenCluster(setup, Map.of("ETCD_AGENT_WARN_QUOTA_USE", "off"))) {
+            Node node = cluster.node(1);
+            cluster.record("alarms");
+            Await.until("etcd raises the NOSPACE alarm", TIMEOUT, () -> {
+                if (!node.etcdctl().run("alarm", "list").isBlank()) {
+                    return true;
+                }
+                node.etcdctl().run("put", "/app/heartbeat", "x".repeat(100_000));
+                return false;
+            });
+            cluster.awaitVerdict(node, Verdict.DEGRADED);
+            cluster.run(node, "health");
+            cluster.run(node, "alarms");
+            cluster.run(node, "restart --allow-outage");
+            cluster.run(node, "alarms clear --reason 'too many heartbeats'", "y");
+            cluster.run(node, "alarms");
+            cluster.verify();
+        }
+    }
+
+    /** Covers remote access, and the problem types that only other clients can cause. */
+    @Test
+    void apiErrors_matchGoldenFile(@TempDir Path directory) throws Exception {
+        TestCertificates ca = TestCertificates.create(directory);
+        TestCertificates.IssuedCertificate observer = ca.issue(AgentsSetup.OBSERVER, List.of("DNS:observer"));
+        Files.setPosixFilePermissions(observer.key(), PosixFilePermissions.fromString("rw-------"));
+        try (LoopbackAddresses addresses = LoopbackAddresses.reserve();
+                GoldenCluster cluster = new GoldenCluster(
+                        AgentsSetup.of(1).withRemoteAccess(ca),
+                        Map.of("ETCD_AGENT_METRICS_LISTEN", addresses.address(1) + ":2391"))) {
+            Node node = cluster.node(1);
+            String address = cluster.agents().remoteAddress(node.agent());
+            String tlsOptions =
+                    "--cert " + observer.certificate() + " --key " + observer.key() + " --cacert " + ca.ca();
+            String local = "--unix-socket " + node.agent().socket() + " http://agent";
+            String postJson = local + "/v1/operations -H 'Content-Type: application/json' ";
+            Path largeBody = Files.writeString(directory.resolve("large.json"), " ".repeat(1 << 20));
+            cluster.record("api-errors");
+            cluster.comment("A remote client with the role observe.");
+            cluster.run(node, "alarms --host " + address + " " + tlsOptions);
+            cluster.run(node, "restart --host " + address + " " + tlsOptions);
+            curl(cluster, "https://" + address + "/v1/keys " + tlsOptions);
+            cluster.comment("Requests that etcd-agentctl never sends.");
+            curl(cluster, local + "/v1/health -X DELETE");
+            curl(cluster, local + "/v1/operations -d kind=restart");
+            curl(cluster, postJson + "-d @" + largeBody);
+            String dryRun = postJson + "-H 'Idempotency-Key: k1' -d '{\"kind\":\"%s\",\"dryRun\":true}'";
+            curl(dryRun.formatted("restart"));
+            cluster.comment("The key k1 was used for a restart before.");
+            curl(cluster, dryRun.formatted("stop"));
+            curl(cluster, "http://" + addresses.address(1) + ":2391/metrics -H 'Host: example.com'");
+
+            node.agent().terminate();
+            node.agent().breakEtcd();
+            FileTree.delete(node.agent().stateDirectory());
+            node.agent().start();
+            cluster.awaitUnitDown(node);
+            cluster.comment("The agent was installed while etcd is down.");
+            cluster.run(node, "restart");
+            cluster.verify(
+                    text -> text.replace(directory.toString(), "/pki").replace(addresses.address(1), "127.0.0.1"));
+        }
+    }
+
+    private static void curl(GoldenCluster cluster, String arguments) {
+        List<String> output = curl(arguments);
+        List<String> body = output.subList(0, output.size() - 1).stream()
+                .filter(line -> !line.isEmpty())
+                .toList();
+        String problemType =
+                RecordingRelay.lastProblemType(String.join("", body)).orElseThrow();
+        cluster.transcript()
+                .add("$ curl " + arguments, body, "HTTP " + output.get(output.size() - 1) + " (" + problemType + ")");
+    }
+
+    /** Returns the lines of the response body, followed by the status code. */
+    private static List<String> curl(String arguments) {
+        return Commands.run(List.of(CtlRun.split("curl -s -w '\\n%{http_code}' " + arguments)))
+                .lines()
+                .toList();
+    }
+}

@@ -1,0 +1,112 @@
+package io.etcdagent.ctl;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.protocol.client.FakeAgent;
+import java.io.IOException;
+import java.net.StandardProtocolFamily;
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.file.Files;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** Transcripts of failures that occur before an agent has responded. */
+final class UsageGoldenTest extends CtlFixture {
+
+    private static final List<String> USAGE_ERRORS = List.of(
+            "helth",
+            "health extra",
+            "health -o xml",
+            "health --host db1",
+            "members -o classic",
+            "cancel",
+            "accept-rollback",
+            "lock break",
+            "unlock op-7",
+            "unlock op-7 --force",
+            "unlock op-7 --reason= --force",
+            "restart --override no-alarm",
+            "restart --hook upgrade --reboot",
+            "restart --if-required",
+            "restart --settle soon",
+            "restart --timeout -1s",
+            "stop --override no-alarm",
+            "stop --override no-alarm --reason=",
+            "stop --hook wipe",
+            "stop --settle 2s",
+            "start --override settled",
+            "start --dry-run",
+            "reboot-lock",
+            "reboot-lock steal",
+            "reboot-lock release --dry-run",
+            "defragment --override no-alarm",
+            "defragment --settle 2s",
+            "defragment --cluster",
+            "defragment --cluster -y --allow-outage",
+            "defragment --cluster -y --override no-alarm --reason test",
+            "recover",
+            "rebuild",
+            "alarms clear",
+            "alarms --dry-run",
+            "rolling-restart",
+            "rolling-restart -y --members=",
+            "rolling-restart -y --members ,",
+            "rolling-restart --dry-run --detach",
+            "rollout --reason test",
+            "rollout watch --reason test",
+            "rollout history -y",
+            "rollout pause -y",
+            "rollout stop",
+            "get 'a\\q'",
+            "get ''",
+            "get /a --raw -o json",
+            "keys --rev 0",
+            "tables --depth 33",
+            "snapshot DIR/none/x",
+            "snapshot DIR",
+            "snapshot DIR/etcd.db/x",
+            "snapshot DIR/etcd.db",
+            "snapshot ''",
+            "snapshot -",
+            "db check --host db1 --file DIR/etcd.db",
+            "completion fish");
+
+    @Test
+    void usageErrors_matchGoldenFileAndSendNoRequest() throws IOException {
+        FakeAgent agent = startAgent(ResponseFixtures.REFUSAL);
+        Files.createFile(directory.resolve("etcd.db"));
+        Transcript transcript = new Transcript("usage-errors");
+        for (String commandLine : USAGE_ERRORS) {
+            CtlRun run = CtlRun.start(socket(), commandLine.replace("DIR", directory.toString()));
+            assertEquals(ExitCode.USAGE.code(), run.awaitExit(), commandLine);
+            transcript.add(run);
+        }
+
+        assertEquals(List.of(), agent.requests());
+        transcript.verify(this::normalize);
+    }
+
+    @Test
+    void unreachableAgent_matchesGoldenFile() throws IOException {
+        Transcript transcript = new Transcript("agent-unreachable");
+        transcript.comment("The agent is not running.");
+        transcript.add(CtlRun.start(socket(), "health"));
+        try (ServerSocketChannel server = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
+            server.bind(UnixDomainSocketAddress.of(socket()));
+            transcript.comment("The agent hangs.");
+            transcript.add(CtlRun.start(socket(), "restart --timeout 200ms"));
+        }
+        transcript.comment("The agent was killed and left its socket behind.");
+        transcript.add(CtlRun.start(socket(), "status"));
+        Files.delete(socket());
+        startAgent(FakeAgent.raw("SSH-2.0-OpenSSH_9.2\r\n"));
+        transcript.comment("Another program is listening on the socket.");
+        transcript.add(CtlRun.start(socket(), "health"));
+        transcript.verify(this::normalize);
+    }
+
+    private String normalize(String text) {
+        return text.replace(directory.toString(), "DIR");
+    }
+}
