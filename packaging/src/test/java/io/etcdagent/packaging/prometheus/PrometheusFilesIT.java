@@ -196,7 +196,7 @@ class PrometheusFilesIT {
                         .map(label -> label.group(1))
                         .forEach(label -> {
                             assertTrue(
-                                    labels.contains(label), () -> name + " has only " + labels + ", and not " + label);
+                                    labels.contains(label), () -> name + " has no label " + label + ", only " + labels);
                         });
             }
         }
@@ -235,7 +235,7 @@ class PrometheusFilesIT {
                 .loadFromString(Files.readString(file));
     }
 
-    @SuppressWarnings("unchecked") // All keys of these documents are texts.
+    @SuppressWarnings("unchecked") // All keys in these documents are strings.
     private static Map<String, Object> map(@Nullable Object node) {
         return (Map<String, Object>) Objects.requireNonNull(node);
     }
@@ -249,7 +249,9 @@ class PrometheusFilesIT {
     private static void promtool(String... arguments) {
         boolean installed = Stream.of(System.getenv("PATH").split(":", -1))
                 .anyMatch(pathEntry -> Files.isExecutable(Path.of(pathEntry, "promtool")));
-        assumeTrue(installed || "true".equals(System.getenv("CI")), "there is no promtool; apt-get install prometheus");
+        assumeTrue(
+                installed || "true".equals(System.getenv("CI")),
+                "promtool is not installed: apt-get install prometheus");
         List<String> command = new ArrayList<>(List.of("promtool"));
         command.addAll(List.of(arguments));
         Commands.run(command);

@@ -146,7 +146,7 @@ class HealthChecksTest {
                 expiry(
                         node().certificate("client.pem", ofDays(8)).unreadableCertificate("peer.pem"),
                         UNKNOWN,
-                        "/pki/peer.pem is gone"));
+                        "/pki/peer.pem does not exist"));
     }
 
     private static Stream<Case> clusterCases() {

@@ -94,7 +94,7 @@ final class NodeFixture {
 
     NodeFixture unreadableCertificate(String name) {
         Path file = Path.of("/pki", name);
-        certificates.add(new CertificateFile(file, List.of(), Optional.of(file + " is gone")));
+        certificates.add(new CertificateFile(file, List.of(), Optional.of(file + " does not exist")));
         return this;
     }
 

@@ -131,7 +131,7 @@ class NodeMonitorIT {
         Sources sources = Sources.of(
                 UNREACHABLE_URL,
                 Optional.empty(),
-                Optional.of(new TlsFiles(ca, Optional.of(leaf), Optional.of(Path.of("/pki/own-key.pem")))),
+                Optional.of(new TlsFiles(ca, Optional.of(leaf), Optional.of(Path.of("/pki/client-key.pem")))),
                 List.of(listener, ca));
 
         assertEquals(new Sources(List.of(UNREACHABLE_URL), NO_QUOTA, List.of(), List.of(ca, leaf, listener)), sources);

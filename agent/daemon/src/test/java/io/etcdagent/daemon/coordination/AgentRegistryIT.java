@@ -70,7 +70,7 @@ final class AgentRegistryIT {
 
     private static void awaitRegistered(AgentRegistry registry, String memberId) {
         Await.until(
-                "member " + memberId + " alone has an agent",
+                "only member " + memberId + " is registered",
                 TIMEOUT,
                 registry::agents,
                 agents -> agents.stream().map(AgentView::memberId).toList().equals(List.of(memberId)));
@@ -91,7 +91,7 @@ final class AgentRegistryIT {
             assertEquals(MINUTE, registry.timeSinceProgress());
 
             released.countDown();
-            Await.until("the next round begins", TIMEOUT, registry::timeSinceProgress, Duration.ZERO::equals);
+            Await.until("the next poll starts", TIMEOUT, registry::timeSinceProgress, Duration.ZERO::equals);
         }
     }
 
@@ -115,6 +115,6 @@ final class AgentRegistryIT {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        throw new IllegalStateException("a defect of a test");
+        throw new IllegalStateException("injected failure");
     }
 }

@@ -24,7 +24,7 @@ class LockQueueTest {
         assertEquals(Optional.of(FIRST), queue.predecessor(lockKey("/lock/b", 20)));
         assertEquals(Optional.of(SECOND), queue.predecessor(lockKey("/lock/c", 30)));
         assertTrue(queue.contains(lockKey("/lock/b", 20)));
-        assertFalse(queue.contains(lockKey("/lock/b", 21)), "made anew by somebody");
+        assertFalse(queue.contains(lockKey("/lock/b", 21)), "recreated key");
         assertFalse(queue.contains(lockKey("/lock/d", 20)));
     }
 

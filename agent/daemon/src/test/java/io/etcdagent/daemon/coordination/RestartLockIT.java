@@ -66,11 +66,11 @@ final class RestartLockIT {
         RestartLock.Claim third = lock.join(CoordinationFixture.claimant("third"));
         RecordingWaitHandler handler = new RecordingWaitHandler();
         CompletableFuture<Boolean> acquired = acquireAsync(third, handler);
-        Await.until("it waits", TIMEOUT, () -> handler.predecessors.size() == 1);
+        Await.until("the claim is waiting", TIMEOUT, () -> handler.predecessors.size() == 1);
         assertEquals(List.of(second.lockKey().key()), handler.predecessors);
 
         second.close();
-        Await.until("it waits for the next one", TIMEOUT, () -> handler.predecessors.size() == 2);
+        Await.until("the claim waits for the next predecessor", TIMEOUT, () -> handler.predecessors.size() == 2);
         assertEquals(List.of(second.lockKey().key(), first.lockKey().key()), handler.predecessors);
         assertFalse(acquired.isDone());
 
@@ -86,7 +86,7 @@ final class RestartLockIT {
         RestartLock.Claim waiter = lock.join(CoordinationFixture.claimant("waiter"));
         RecordingWaitHandler handler = new RecordingWaitHandler();
         CompletableFuture<Boolean> acquired = acquireAsync(waiter, handler);
-        Await.until("it waits", TIMEOUT, () -> !handler.predecessors.isEmpty());
+        Await.until("the claim is waiting", TIMEOUT, () -> !handler.predecessors.isEmpty());
 
         handler.canceled = true;
         waiter.wake();
@@ -104,12 +104,12 @@ final class RestartLockIT {
         AtomicLong now = new AtomicLong();
         Duration validity = SHORT_TTL.multipliedBy(9).dividedBy(10);
         try (RestartLock.Claim claim = fixture.lock(SHORT_TTL, new AcceleratedTime(now::get, pause -> {}))
-                .join(CoordinationFixture.claimant("keeper"))) {
+                .join(CoordinationFixture.claimant("holder"))) {
             assertEquals(validity, claim.remainingValidity());
             Duration elapsed = Duration.ofSeconds(5);
             now.set(elapsed.toNanos());
             Duration renewed = Await.until(
-                    "it is kept alive",
+                    "the lease is renewed",
                     TIMEOUT,
                     claim::remainingValidity,
                     remaining -> remaining.compareTo(validity.minus(elapsed)) > 0);
@@ -128,7 +128,7 @@ final class RestartLockIT {
                 new SystemTime(),
                 SHORT_TTL,
                 CoordinationFixture.CALL_TIMEOUT);
-        RestartLock.Claim claim = partitioned.join(CoordinationFixture.claimant("cut-off"));
+        RestartLock.Claim claim = partitioned.join(CoordinationFixture.claimant("partitioned"));
         assertTrue(acquire(claim, new RecordingWaitHandler()));
         follower.pause();
         try {
@@ -141,7 +141,7 @@ final class RestartLockIT {
                     LONG_TTL,
                     CoordinationFixture.CALL_TIMEOUT);
             boolean validAfterExpiry = Await.until(
-                    "etcd gives the lock away",
+                    "the lease expires",
                     LONG_TTL,
                     () -> {
                         // Read the queue first: a lock that was valid before the read may legitimately expire during
@@ -166,7 +166,7 @@ final class RestartLockIT {
         RestartLock.Claim waiter = lock.join(CoordinationFixture.claimant("waiter"));
         RecordingWaitHandler handler = new RecordingWaitHandler();
         CompletableFuture<Boolean> acquired = acquireAsync(waiter, handler);
-        Await.until("it waits", TIMEOUT, () -> !handler.predecessors.isEmpty());
+        Await.until("the claim is waiting", TIMEOUT, () -> !handler.predecessors.isEmpty());
         EtcdConnection connection = fixture.etcd().members().get(0);
         connection.revokeLease(waiter.lockKey().lease(), CoordinationFixture.CALL_TIMEOUT);
         waiter.wake();
@@ -210,7 +210,7 @@ final class RestartLockIT {
         Process operator = startEtcdctlLock();
         try {
             Await.until(
-                    "etcdctl queues up",
+                    "etcdctl joins the queue",
                     TIMEOUT,
                     lock::queue,
                     queue -> queue.waiters().size() == 1);

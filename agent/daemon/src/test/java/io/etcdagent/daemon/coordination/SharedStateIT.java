@@ -121,19 +121,19 @@ final class SharedStateIT {
     void get_cachesUntilChangeOrExpiry() throws Exception {
         put("one");
         state.start();
-        Await.until("what was read is kept", TIMEOUT, this::readWithoutEtcd, "one"::equals);
+        Await.until("the value is cached", TIMEOUT, this::readWithoutEtcd, "one"::equals);
         List<EtcdConnection> members = List.copyOf(reachableMembers);
         reachableMembers.clear();
 
         fixture.etcd()
                 .commit(
-                        Transaction.begin().put(fixture.keys().highWaterMarks() + "1", "of others"),
+                        Transaction.begin().put(fixture.keys().highWaterMarks() + "1", "unrelated"),
                         CoordinationFixture.CALL_TIMEOUT);
         assertEquals("one", read());
         put("two");
-        Await.until("the change is heard", TIMEOUT, this::read, UNREACHABLE::equals);
+        Await.until("the entry is invalidated", TIMEOUT, this::read, UNREACHABLE::equals);
         reachableMembers.addAll(members);
-        Await.until("it is read and kept", TIMEOUT, this::readWithoutEtcd, "two"::equals);
+        Await.until("the new value is cached", TIMEOUT, this::readWithoutEtcd, "two"::equals);
 
         reachableMembers.clear();
         clockOffset.set(Duration.ofMinutes(2).toNanos());
@@ -145,14 +145,14 @@ final class SharedStateIT {
     void watch_ends_reconnectsToAnotherMemberAndReloads() throws Exception {
         put("one");
         state.start();
-        Await.until("what was read is kept", TIMEOUT, this::readWithoutEtcd, "one"::equals);
+        Await.until("the value is cached", TIMEOUT, this::readWithoutEtcd, "one"::equals);
         RecordedWatch first = watches.get(0);
 
-        first.listener().onError(new EtcdException(EtcdException.Kind.UNREACHABLE, "ended by a test"));
+        first.listener().onError(new EtcdException(EtcdException.Kind.UNREACHABLE, "injected failure"));
 
-        Await.until("another watch is begun", TIMEOUT, () -> watches.size() > 1);
+        Await.until("a new watch is started", TIMEOUT, () -> watches.size() > 1);
         assertNotEquals(first.member(), watches.get(1).member());
-        Await.until("what was read is kept again", TIMEOUT, this::readWithoutEtcd, "one"::equals);
+        Await.until("the value is cached again", TIMEOUT, this::readWithoutEtcd, "one"::equals);
     }
 
     /** Otherwise, with a wrong password, every agent would trigger several password checks per second. */
@@ -164,7 +164,7 @@ final class SharedStateIT {
 
         state.start();
 
-        Await.until("it has looked several times", TIMEOUT, () -> delays.size() > 6);
+        Await.until("several polls have run", TIMEOUT, () -> delays.size() > 6);
         assertEquals(
                 List.of(300, 600, 1200, 2400, 4800, 5000, 5000),
                 delays.stream().limit(7).map(delay -> (int) delay.toMillis()).toList());
@@ -180,7 +180,7 @@ final class SharedStateIT {
         reachableMembers.clear();
         clockOffset.set(HOUR.toNanos());
         Await.until(
-                "a look fails",
+                "a poll fails",
                 TIMEOUT,
                 state::disruption,
                 cached -> cached.failure().isPresent());
@@ -199,7 +199,10 @@ final class SharedStateIT {
         put("{\"version\":2}");
 
         CachedDisruption cached = Await.until(
-                "it is seen", TIMEOUT, state::disruption, latest -> latest.state() instanceof State.Unsupported);
+                "the record is reported as unsupported",
+                TIMEOUT,
+                state::disruption,
+                latest -> latest.state() instanceof State.Unsupported);
         assertTrue(((State.Unsupported) cached.state()).reason().contains("version 2"), cached.toString());
     }
 
@@ -221,7 +224,7 @@ final class SharedStateIT {
 
     private void awaitState(State expected) {
         Await.until(
-                "what is known is " + expected,
+                "the cached state is " + expected,
                 TIMEOUT,
                 state::disruption,
                 latest -> latest.state().equals(expected));

@@ -100,7 +100,7 @@ class AgentMetricsIT {
         assertEquals(
                 List.of(),
                 exposition.findAll("etcd_agent_member_raft_index", "member_id", M2),
-                "another member answers at its address");
+                "a different member responds at its address");
         assertEquals(1, exposition.value("etcd_agent_alarm", "member", "m2", "alarm", "NOSPACE"));
         assertEquals(1, exposition.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
         assertEquals(0, exposition.value("etcd_agent_cluster_verdict", "verdict", "healthy"));
@@ -109,7 +109,7 @@ class AgentMetricsIT {
 
     @Test
     void writeDisruption_malformedTimestamp_omitsOnlyStartTime() {
-        AgentMetrics.writeDisruption(page, disruption("once upon a time"));
+        AgentMetrics.writeDisruption(page, disruption("not a timestamp"));
         Exposition exposition = parsePage();
 
         assertEquals(1, exposition.value("etcd_agent_disruption", "member", "node2", "kind", "stop", "phase", "stop"));
@@ -118,7 +118,7 @@ class AgentMetricsIT {
 
     @Test
     void writeOperations_reportsPendingWorkByState() {
-        AgentMetrics.writeOperations(page, Optional.empty(), new PendingWork.Maintenance("words"));
+        AgentMetrics.writeOperations(page, Optional.empty(), new PendingWork.Maintenance("stopped"));
 
         assertEquals(1, parsePage().value("etcd_agent_pending_work", "state", "maintenance"));
         assertEquals(0, parsePage().value("etcd_agent_pending_work", "state", "cleanup"));
@@ -150,13 +150,13 @@ class AgentMetricsIT {
 
         assertEquals(0, exposition.value("etcd_agent_etcd_metrics_up"));
         assertFalse(exposition.families().contains("etcd_agent_etcd_wal_fsync_duration_seconds"));
-        assertEquals(List.of(), exposition.findAll("etcd_agent_quota_bytes"), "there is none");
+        assertEquals(List.of(), exposition.findAll("etcd_agent_quota_bytes"), "unlimited quota");
         assertEquals(1, exposition.findAll("etcd_agent_disk_free_bytes").size());
         assertEquals(60, exposition.value("etcd_agent_disk_free_bytes", "path", "/var/lib/etcd"));
         assertEquals(100, exposition.value("etcd_agent_disk_size_bytes", "path", "/var/lib/etcd"));
         String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
         assertEquals(1, exposition.findAll(expiry).size());
-        assertEquals(1_800_000_000, exposition.value(expiry, "path", "/pki/own.pem"));
+        assertEquals(1_800_000_000, exposition.value(expiry, "path", "/pki/client.pem"));
     }
 
     @Test
@@ -191,7 +191,8 @@ class AgentMetricsIT {
                 report.node(),
                 null,
                 null,
-                List.of(new CheckView("disk-space", CheckState.WARNING, "found", null, null, "percent", "why", null)));
+                List.of(new CheckView(
+                        "disk-space", CheckState.WARNING, "message", null, null, "percent", "rationale", null)));
     }
 
     private static CachedDisruption disruption(String since) {
@@ -221,7 +222,7 @@ class AgentMetricsIT {
 
     private static NodeMeasurements measurements(List<EtcdMetrics> etcd, long quota) {
         CertificateInfo certificate = new CertificateInfo(
-                "CN=own", false, Instant.EPOCH, Instant.ofEpochSecond(1_800_000_000), List.of(), true, true);
+                "CN=client", false, Instant.EPOCH, Instant.ofEpochSecond(1_800_000_000), List.of(), true, true);
         return new NodeMeasurements(
                 etcd,
                 Optional.empty(),
@@ -230,7 +231,7 @@ class AgentMetricsIT {
                         new DiskSpace(Path.of("/var/lib/etcd"), 100, 60, Optional.empty()),
                         new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle"))),
                 List.of(
-                        new CertificateFile(Path.of("/pki/own.pem"), List.of(certificate), Optional.empty()),
+                        new CertificateFile(Path.of("/pki/client.pem"), List.of(certificate), Optional.empty()),
                         new CertificateFile(Path.of("/pki/lost.pem"), List.of(), Optional.of("no such file"))),
                 Optional.empty(),
                 0);

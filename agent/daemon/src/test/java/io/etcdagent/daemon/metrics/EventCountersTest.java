@@ -84,13 +84,13 @@ class EventCountersTest {
     void refusals_countRejectedRequestsAndRefusedOperations() {
         counters.recordRefusals(List.of(gate("no-alarm"), gate("caught-up")));
         counters.trackOperation(OperationKind.RESTART)
-                .accept(event(10, Phase.CHECK, OperationState.REFUSED, gate("no-alarm"), gate("one-of-tomorrow")));
+                .accept(event(10, Phase.CHECK, OperationState.REFUSED, gate("no-alarm"), gate("unknown-gate")));
 
         Exposition page = page();
 
         assertEquals(2, page.value(REFUSALS, "gate", "no-alarm"));
         assertEquals(1, page.value(REFUSALS, "gate", "caught-up"));
-        assertEquals(1, page.value(REFUSALS, "gate", "one-of-tomorrow"));
+        assertEquals(1, page.value(REFUSALS, "gate", "unknown-gate"));
         assertEquals(1, page.value(OPERATIONS, "kind", "restart", "outcome", "refused"));
     }
 
@@ -170,7 +170,7 @@ class EventCountersTest {
     }
 
     private static OperationEvent event(long millis, Phase phase, OperationState state, GateView... gates) {
-        OperationView operation = Samples.operation(OperationKind.RESTART, state, phase, "words", gates);
+        OperationView operation = Samples.operation(OperationKind.RESTART, state, phase, "message", gates);
         return new OperationEvent(1, "now", millis, operation);
     }
 }

@@ -46,10 +46,10 @@ class AtomicFileTest {
 
     @Test
     void write_partialTemporaryFile_isIgnoredAndReplaced() throws IOException {
-        file().write("whole");
-        Files.writeString(directory.resolve("state.json.new"), "half of a much longer te");
+        file().write("complete");
+        Files.writeString(directory.resolve("state.json.new"), "partially written conte");
 
-        assertEquals(Optional.of("whole"), file().read());
+        assertEquals(Optional.of("complete"), file().read());
 
         file().write("next");
         assertEquals(Optional.of("next"), file().read());
@@ -72,13 +72,14 @@ class AtomicFileTest {
         });
         Set<String> contents = new HashSet<>();
         do {
-            contents.add(file().read().orElse("nothing"));
+            contents.add(file().read().orElse("missing"));
         } while (!writer.isDone());
         writer.get(30, TimeUnit.SECONDS);
 
         assertTrue(
                 Set.of(a, b).containsAll(contents),
-                () -> "a text of " + contents.stream().map(String::length).toList() + " characters was seen");
+                () -> "unexpected content lengths: "
+                        + contents.stream().map(String::length).toList());
     }
 
     @Test

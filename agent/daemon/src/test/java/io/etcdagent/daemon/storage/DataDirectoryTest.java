@@ -124,7 +124,7 @@ class DataDirectoryTest {
 
         assertEquals(List.of(new Rename(member(), movedPath(member())), new Rename(wal, movedPath(wal))), plan);
         assertEquals("log", Files.readString(movedPath(wal).resolve("0-0.wal")));
-        assertFalse(Files.exists(wal), "etcd makes it itself");
+        assertFalse(Files.exists(wal), "etcd recreates the WAL directory");
     }
 
     @Test
@@ -162,7 +162,7 @@ class DataDirectoryTest {
 
         assertEquals(List.of(), directory(Optional.of(wal)).plan(MEMBER, NOW.plusSeconds(1)));
 
-        data = root.resolve("never");
+        data = root.resolve("missing");
         assertEquals(List.of(), createPlan(Optional.empty()));
     }
 
@@ -197,7 +197,7 @@ class DataDirectoryTest {
     void moveAside_newDataAtOriginalPath_throws() throws Exception {
         List<Rename> plan = createPlan(Optional.empty());
         directory(Optional.empty()).moveAside(plan);
-        write(data.resolve("member/snap/db"), "another");
+        write(data.resolve("member/snap/db"), "new database");
         Map<String, String> before = files();
 
         IOException e = assertThrows(
@@ -210,7 +210,7 @@ class DataDirectoryTest {
     @Test
     void sizeInBytes_excludesDataMovedAside() throws Exception {
         write(wal.resolve("0-0.wal"), "log");
-        write(data.resolve("member.removed-1-20200101T000000Z/snap/db"), "of long ago");
+        write(data.resolve("member.removed-1-20200101T000000Z/snap/db"), "old database");
 
         assertEquals(8, directory(Optional.empty()).sizeInBytes());
         assertEquals(11, directory(Optional.of(wal)).sizeInBytes());
@@ -221,7 +221,7 @@ class DataDirectoryTest {
         long space = directory(Optional.empty()).usableSpace();
 
         assertTrue(space > 0 && space <= Files.getFileStore(root).getTotalSpace());
-        data = root.resolve("never/there");
+        data = root.resolve("missing/nested");
         assertTrue(directory(Optional.empty()).usableSpace() > 0);
     }
 
@@ -247,7 +247,7 @@ class DataDirectoryTest {
     void writablePaths_parentOwnedByOtherUser_returnsDataDirectory() throws Exception {
         assertEquals(List.of(data), directory(Optional.empty()).writablePaths("root"));
         assertEquals(List.of(data), directory(Optional.of(wal)).writablePaths("root"));
-        assertEquals(List.of(data), directory(Optional.empty()).writablePaths("nobody-else"));
+        assertEquals(List.of(data), directory(Optional.empty()).writablePaths("other-user"));
         Path disk = root.resolve("disk");
         Files.move(data, disk);
         Files.createSymbolicLink(data, disk);

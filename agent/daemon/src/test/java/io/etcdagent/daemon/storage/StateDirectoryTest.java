@@ -50,7 +50,7 @@ class StateDirectoryTest {
                 .redirectError(ProcessBuilder.Redirect.INHERIT)
                 .start();
         try {
-            assertEquals("taken", holder.inputReader(StandardCharsets.UTF_8).readLine());
+            assertEquals("locked", holder.inputReader(StandardCharsets.UTF_8).readLine());
             assertThrows(IOException.class, () -> StateDirectory.lock(directory));
         } finally {
             holder.destroyForcibly();
@@ -80,7 +80,7 @@ class StateDirectoryTest {
 
         public static void main(String[] arguments) throws IOException {
             try (StateDirectory locked = StateDirectory.lock(Path.of(arguments[0]))) {
-                System.out.println("taken");
+                System.out.println("locked");
                 while (System.in.read() >= 0) {
                     locked.path();
                 }

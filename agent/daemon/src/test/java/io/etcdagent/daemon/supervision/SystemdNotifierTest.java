@@ -41,7 +41,10 @@ class SystemdNotifierTest {
         assertEquals(new Environment(socket, Optional.empty()), Environment.of(variables, 43));
 
         variables.remove("WATCHDOG_PID");
-        assertEquals(new Environment(socket, minute), Environment.of(variables, 43), "it is meant for everybody");
+        assertEquals(
+                new Environment(socket, minute),
+                Environment.of(variables, 43),
+                "without WATCHDOG_PID, any PID matches");
         variables.remove("NOTIFY_SOCKET");
         assertEquals(new Environment(Optional.empty(), Optional.empty()), Environment.of(variables, 42));
     }
@@ -65,7 +68,7 @@ class SystemdNotifierTest {
             assertEquals(List.of("READY=1", "STATUS=grüß dich"), first.lines());
         }
         Files.deleteIfExists(socket);
-        notifier.send("STATUS=nobody hears this");
+        notifier.send("STATUS=dropped");
 
         try (FakeNotifySocket second = new FakeNotifySocket(socket.toString())) {
             notifier.send("WATCHDOG=1");

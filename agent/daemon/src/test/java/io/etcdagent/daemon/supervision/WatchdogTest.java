@@ -46,7 +46,7 @@ class WatchdogTest {
 
     private String status() {
         if (status.isEmpty()) {
-            throw new IllegalStateException("a defect");
+            throw new IllegalStateException("injected failure");
         }
         return status;
     }
@@ -62,12 +62,12 @@ class WatchdogTest {
     void poll_sendsReadyOnceEventLoopAndWorkerRespond() {
         occupy(workers, 2);
         watchdog.poll();
-        Await.until("the event loop has answered", AWAIT_TIMEOUT, () -> eventLoop.getCompletedTaskCount() == 1);
+        Await.until("the event loop has run the probe", AWAIT_TIMEOUT, () -> eventLoop.getCompletedTaskCount() == 1);
         watchdog.poll();
         assertFalse(notifications.contains("READY=1"), notifications.toString());
 
         released.countDown();
-        Await.until("it is ready", AWAIT_TIMEOUT, () -> {
+        Await.until("READY=1 is sent", AWAIT_TIMEOUT, () -> {
             watchdog.poll();
             return notifications.contains("READY=1");
         });
@@ -119,14 +119,14 @@ class WatchdogTest {
         CountDownLatch releaseOne = new CountDownLatch(1);
         occupy(workers, 1);
         workers.execute(() -> awaitQuietly(releaseOne));
-        Await.until("both work", AWAIT_TIMEOUT, () -> workers.getActiveCount() == 2);
+        Await.until("both workers are busy", AWAIT_TIMEOUT, () -> workers.getActiveCount() == 2);
         // The probe task queues behind these, like any request.
         occupy(workers, 2);
         exceedStallTimeout(eventLoop);
         assertEquals(0, pollAndCountKeepAlives());
 
         releaseOne.countDown();
-        Await.until("it gives signs again", AWAIT_TIMEOUT, () -> pollAndCountKeepAlives() == 1);
+        Await.until("keep-alives resume", AWAIT_TIMEOUT, () -> pollAndCountKeepAlives() == 1);
     }
 
     @Test
@@ -152,7 +152,7 @@ class WatchdogTest {
         assertEquals(0, pollAndCountKeepAlives());
 
         released.countDown();
-        Await.until("it gives signs again", AWAIT_TIMEOUT, () -> pollAndCountKeepAlives() == 1);
+        Await.until("keep-alives resume", AWAIT_TIMEOUT, () -> pollAndCountKeepAlives() == 1);
     }
 
     /** Advances the clock beyond the stall timeout, then waits for the given executor to make progress. */
@@ -160,7 +160,7 @@ class WatchdogTest {
         watchdog.poll();
         now.addAndGet(WATCHDOG_TIMEOUT.toNanos());
         // At most one of these tasks is from the previous poll.
-        Await.until("the other answers", AWAIT_TIMEOUT, () -> {
+        Await.until("the healthy executor runs a probe", AWAIT_TIMEOUT, () -> {
             watchdog.poll();
             return healthyExecutor.getCompletedTaskCount() > 1;
         });
