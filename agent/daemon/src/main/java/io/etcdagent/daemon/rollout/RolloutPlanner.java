@@ -38,7 +38,6 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /** Plans and starts rollouts: selects the members and checks that the whole cluster is ready. */
 public final class RolloutPlanner {
@@ -306,37 +305,23 @@ public final class RolloutPlanner {
         return gates;
     }
 
-    private static GateView pass(GateId id, String evidence) {
-        return new GateView(id, true, true, evidence, null, false);
-    }
-
-    private static GateView fail(GateId id, String evidence, NextStep... next) {
-        return new GateView(
-                id,
-                true,
-                false,
-                evidence,
-                Stream.of(next).map(NextStep::text).collect(Collectors.joining("; ")),
-                false);
-    }
-
     private static GateView checkMembersHealthy(ClusterView cluster) {
         List<String> unhealthy = allMembers(cluster).stream()
                 .filter(member -> !cluster.isHealthy(member))
                 .map(Member::label)
                 .toList();
         if (unhealthy.isEmpty() && !cluster.observations().isEmpty()) {
-            return pass(GateId.EVERY_MEMBER_HEALTHY, "All members are healthy.");
+            return GateView.pass(GateId.EVERY_MEMBER_HEALTHY, "All members are healthy.");
         }
         String evidence = unhealthy.isEmpty()
                 ? "No member list is available."
                 : "Unhealthy members: " + String.join(", ", unhealthy) + ".";
-        return fail(GateId.EVERY_MEMBER_HEALTHY, evidence, CHECK_HEALTH);
+        return GateView.fail(GateId.EVERY_MEMBER_HEALTHY, evidence, CHECK_HEALTH);
     }
 
     private GateView checkAgentsPresent(ClusterView cluster, List<RolloutMemberView> members, Duration timeout) {
         if (cluster.servingVoters().isEmpty()) {
-            return fail(
+            return GateView.fail(
                     GateId.EVERY_AGENT_PRESENT,
                     "Cannot determine which agents are running: the cluster has no quorum.",
                     CHECK_HEALTH);
@@ -345,11 +330,11 @@ public final class RolloutPlanner {
         try {
             missing = awaitAgents(members, timeout);
         } catch (CoordinationException e) {
-            return fail(GateId.EVERY_AGENT_PRESENT, e.getMessage(), CHECK_HEALTH);
+            return GateView.fail(GateId.EVERY_AGENT_PRESENT, e.getMessage(), CHECK_HEALTH);
         }
         return missing.isEmpty()
-                ? pass(GateId.EVERY_AGENT_PRESENT, "Every member has a running agent.")
-                : fail(
+                ? GateView.pass(GateId.EVERY_AGENT_PRESENT, "Every member has a running agent.")
+                : GateView.fail(
                         GateId.EVERY_AGENT_PRESENT,
                         "No agent is running for " + String.join(", ", missing) + ".",
                         new NextStep("On each of those hosts", "systemctl start etcd-agent"),
@@ -383,14 +368,9 @@ public final class RolloutPlanner {
     private GateView checkHookRunnable(String hook) {
         Optional<String> blocker = deps.steps().blocker(hook);
         return blocker.isEmpty()
-                ? pass(GateId.HOOK_RUNNABLE, "Hook " + hook + " can run on this node.")
-                : new GateView(
-                        GateId.HOOK_RUNNABLE,
-                        true,
-                        false,
-                        "Cannot run hook " + hook + " on this node: " + blocker.get(),
-                        "Install the hook on every node, owned by root and executable.",
-                        false);
+                ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook " + hook + " can run on this node.")
+                : GateView.fail(GateId.HOOK_RUNNABLE, "Cannot run hook " + hook + " on this node: " + blocker.get())
+                        .withRemedy("Install the hook on every node, owned by root and executable.");
     }
 
     /** Used only for a dry run. A real start relies on the transaction in {@link RolloutStore#create}. */
@@ -398,13 +378,13 @@ public final class RolloutPlanner {
         try {
             Optional<Rollout> active = findActive(node);
             if (active.isEmpty()) {
-                return pass(GateId.NO_OTHER_ROLLOUT, "No other rollout is running or paused.");
+                return GateView.pass(GateId.NO_OTHER_ROLLOUT, "No other rollout is running or paused.");
             }
             Notice conflict = describeConflict(active.get());
-            return fail(
+            return GateView.fail(
                     GateId.NO_OTHER_ROLLOUT, conflict.summary(), conflict.next().toArray(NextStep[]::new));
         } catch (CoordinationException e) {
-            return fail(GateId.NO_OTHER_ROLLOUT, e.getMessage(), CHECK_HEALTH);
+            return GateView.fail(GateId.NO_OTHER_ROLLOUT, e.getMessage(), CHECK_HEALTH);
         }
     }
 }
