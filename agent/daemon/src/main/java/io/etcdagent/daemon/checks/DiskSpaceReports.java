@@ -14,6 +14,7 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.datadir.MemberFiles;
 import java.io.File;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -79,7 +80,7 @@ public final class DiskSpaceReports implements AutoCloseable {
     /** Returns the usable space on the database file's file system, or empty if the file does not exist. */
     public static OptionalLong measure(Optional<Path> dataDirectory) {
         Optional<File> databaseFile = dataDirectory
-                .map(directory -> directory.resolve("member/snap/db").toFile())
+                .map(directory -> MemberFiles.databaseFile(directory).toFile())
                 .filter(File::exists);
         return databaseFile.isPresent() ? OptionalLong.of(databaseFile.get().getUsableSpace()) : OptionalLong.empty();
     }

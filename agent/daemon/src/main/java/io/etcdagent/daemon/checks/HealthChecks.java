@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -187,8 +188,7 @@ public record HealthChecks(
         // Inspect the file rather than the live keys, because old revisions often take up most of the space.
         String tablesCommand = node.disks().stream()
                 .findFirst()
-                .map(data ->
-                        "etcd-agentctl db tables --file " + data.directory().resolve("member/snap/db"))
+                .map(data -> "etcd-agentctl db tables --file " + MemberFiles.databaseFile(data.directory()))
                 .orElse("etcd-agentctl tables");
         return evaluate(
                 Check.QUOTA_USE,

@@ -38,8 +38,6 @@ public final class DiskReader {
     /** A snapshot's term and index (server/etcdserver/api/snap/snapshotter.go). */
     private static final Pattern SNAPSHOT_NAME = Pattern.compile("^[0-9a-f]{16}-([0-9a-f]{16})\\.snap$");
 
-    private static final String BACKEND = "member/snap/db";
-
     private final LockTable locks;
     private final LongSupplier nanoClock;
 
@@ -99,7 +97,7 @@ public final class DiskReader {
                 freeBytes(directory),
                 wal,
                 walError.map(reason -> "The member's log on the disk could not be read: " + reason),
-                checkDatabase ? findDatabaseCorruption(directory.resolve(BACKEND)) : Optional.empty());
+                checkDatabase ? findDatabaseCorruption(MemberFiles.databaseFile(directory)) : Optional.empty());
     }
 
     private static Path walDirectory(LocalMember member) {
@@ -110,7 +108,8 @@ public final class DiskReader {
     /** What changes if somebody replaces, repairs or gives away the member's data. */
     static List<Path> dataFiles(LocalMember member) {
         Path directory = member.settings().dataDirectory().value();
-        return List.of(directory, directory.resolve("member"), directory.resolve(BACKEND), walDirectory(member));
+        return List.of(
+                directory, directory.resolve("member"), MemberFiles.databaseFile(directory), walDirectory(member));
     }
 
     /** The same check as {@code db check}; empty if the file is sound, or could not be checked in time. */

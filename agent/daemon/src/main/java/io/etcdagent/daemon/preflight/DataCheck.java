@@ -258,7 +258,7 @@ final class DataCheck {
     }
 
     private static Path databaseFile(EtcdSettings settings) {
-        return settings.dataDirectory().value().resolve("member/snap/db");
+        return MemberFiles.databaseFile(settings.dataDirectory().value());
     }
 
     private static PreflightFinding notChecked(String reason) {

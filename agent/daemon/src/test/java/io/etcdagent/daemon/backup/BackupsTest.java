@@ -83,7 +83,7 @@ class BackupsTest {
             assertEquals(RequestRefusedException.Reason.CONFLICT, exception.reason());
             assertEquals(
                     (verify ? "The backups are being verified." : "A backup is being created.") + " Try again later.",
-                    exception.words());
+                    exception.getMessage());
         }
     }
 

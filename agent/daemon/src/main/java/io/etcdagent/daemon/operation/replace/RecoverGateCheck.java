@@ -56,7 +56,7 @@ final class RecoverGateCheck implements OperationGates {
         ClusterView cluster = observation.cluster();
         Optional<String> deadId = deadMemberId(cluster);
         LockState lockState = coordination.lockState(cluster);
-        // A recovery takes over an existing record of its own member, so that record does not block it.
+        // A recovery takes over an existing record of the local member, so that record does not block it.
         RecordState recordState = coordination.recordState(
                 cluster, disruption -> deadId.isPresent() && deadId.get().equals(disruption.memberId()));
         return evaluate(request, observation, lockState, recordState, diagnose(observation));

@@ -56,7 +56,7 @@ public final class RestoredData {
     /** Enough for 8 GiB, the largest recommended database, on a slow disk. */
     private static final Duration RESTORE_TIMEOUT = Duration.ofHours(1);
 
-    /** The staging directory within the data directory. etcd ignores it, and the agent deletes it without asking. */
+    /** The staging directory within the data directory. etcd ignores it, and the agent may delete it. */
     private static final String STAGING_NAME = "restored-by-etcd-agent";
 
     /** Describes the staged data. Nothing is installed without this file. */
@@ -174,7 +174,7 @@ public final class RestoredData {
             MvccStore.Info info = MvccStore.read(file, MvccStore::info).value();
             List<StoredMember> members =
                     MvccStore.read(file, MvccStore::members).value().members();
-            // The member names help the operator to tell backups of different clusters apart.
+            // The member names help the operator to distinguish backups of different clusters.
             List<String> names =
                     members.stream().map(StoredMember::name).distinct().toList();
             long index = info.consistentIndex().orElse(0);
