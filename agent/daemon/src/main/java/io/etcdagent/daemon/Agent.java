@@ -25,7 +25,6 @@ import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.http.UnixListener;
 import io.etcdagent.daemon.metrics.AgentMetrics;
 import io.etcdagent.daemon.metrics.EventCounters;
-import io.etcdagent.daemon.operation.DisruptionUnlocker;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.storage.StateDirectory;
@@ -141,7 +140,7 @@ final class Agent implements AutoCloseable {
                 core.rollouts(),
                 services.backups(),
                 services.otherClusters(),
-                core.dependencies().gates(),
+                core.gates(),
                 cluster::localNode,
                 services::diagnose,
                 this::localProblems);
@@ -179,13 +178,19 @@ final class Agent implements AutoCloseable {
                 new LockApi(
                         cluster.lock(),
                         cluster.disruptionRecord(),
-                        new DisruptionUnlocker(core.dependencies(), core.operations()),
+                        core.unlocker(),
                         cluster.registry(),
                         cluster.coordinationClient(),
                         () -> cluster.latestView().members()),
                 new DataApi(new DataReader(cluster.newDataClient(), cluster::connection)),
                 new RollbackAcceptance(
-                        core.dependencies(), services.otherClusters(), rollbacks, core.rollouts()::abortActive)::accept,
+                        core.localEtcd(),
+                        core.observer(),
+                        host.connections(),
+                        host.time(),
+                        services.otherClusters(),
+                        rollbacks,
+                        core.rollouts()::abortActive)::accept,
                 services.backups()::view,
                 services.backups()::submit,
                 metrics::render);
@@ -218,7 +223,7 @@ final class Agent implements AutoCloseable {
         return StatusLine.of(
                 healthApi.health(),
                 core.operations().current(),
-                core.operations().pendingWork().words());
+                core.operations().pendingWork().message().orElse(""));
     }
 
     /** Returns a message if the member at the local endpoint is not the one in etcd's configuration. */

@@ -5,9 +5,16 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.metrics.EventCounters;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.Coordination;
+import io.etcdagent.daemon.operation.DisruptionUnlocker;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.HookRunner;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.Procedures;
 import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
@@ -19,6 +26,7 @@ import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
+import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport;
 import java.util.List;
 import java.util.function.Function;
@@ -72,7 +80,10 @@ public final class AgentCore implements AutoCloseable {
 
     private final ClusterServices cluster;
     private final Extension extension;
-    private final Dependencies dependencies;
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final GateCheck gates;
+    private final DisruptionUnlocker unlocker;
     private final Operations operations;
     private final Rollouts rollouts;
 
@@ -87,29 +98,38 @@ public final class AgentCore implements AutoCloseable {
             Extension extension) {
         this.cluster = cluster;
         this.extension = extension;
-        dependencies = new Dependencies(
+        Time time = host.time();
+        EtcdConnections connections = host.connections();
+        localEtcd = new LocalEtcd(
                 host.unit(),
-                () -> host.preflight().check(cluster.latestView()),
-                host.hooks(),
-                host.boot(),
-                cluster.health()::refreshOrUnknown,
-                cluster.lock(),
-                cluster.disruptionRecord(),
-                state.operationStore(),
-                host.connections(),
+                connections,
                 config.endpoint(),
-                cluster::configuredMember,
-                cluster::localNode,
+                () -> host.preflight().check(cluster.latestView()),
                 data.diagnosis(),
-                config.verifyTimeout(),
-                config.hookTimeout(),
-                host.time());
+                cluster::configuredMember,
+                cluster::localNode);
+        observer = cluster.health()::refreshOrUnknown;
+        Coordination coordination =
+                new Coordination(cluster.lock(), cluster.disruptionRecord(), state.operationStore());
+        MemberLifecycle lifecycle =
+                new MemberLifecycle(localEtcd, observer, connections, coordination, config.verifyTimeout(), time);
+        HookRunner hookRunner = new HookRunner(host.hooks(), config.hookTimeout());
+        gates = new GateCheck(localEtcd, observer, coordination);
         EtcdFailover etcd = cluster.coordinationClient();
         Procedures procedures = new Procedures(
-                dependencies,
+                localEtcd,
+                observer,
+                lifecycle,
+                gates,
+                hookRunner,
                 List.of(
                         new RecoverProcedure(
-                                dependencies,
+                                localEtcd,
+                                observer,
+                                connections,
+                                coordination,
+                                lifecycle,
+                                gates,
                                 etcd,
                                 data.memberData(),
                                 data.restoredData(),
@@ -117,26 +137,68 @@ public final class AgentCore implements AutoCloseable {
                                 cluster::configuredNode,
                                 config.keys()),
                         new RebuildProcedure(
-                                dependencies,
+                                localEtcd,
+                                observer,
+                                connections,
+                                coordination,
+                                lifecycle,
                                 data.restoredData(),
                                 data.otherClusters(),
                                 cluster::configuredNode,
                                 data.highWater(),
                                 config.keys()),
-                        new DefragmentProcedure(dependencies, data.storage()),
-                        new NospaceProcedure(dependencies, etcd, data.storage(), config.keys())));
-        operations = new Operations(dependencies, procedures, state.operationHistory(), counters::trackOperation);
+                        new DefragmentProcedure(localEtcd, lifecycle, gates, data.storage()),
+                        new NospaceProcedure(
+                                localEtcd,
+                                observer,
+                                connections,
+                                cluster.lock(),
+                                gates,
+                                config.verifyTimeout(),
+                                etcd,
+                                data.storage(),
+                                config.keys())));
+        operations = new Operations(
+                localEtcd,
+                coordination,
+                lifecycle,
+                hookRunner,
+                host.boot(),
+                procedures,
+                state.operationHistory(),
+                counters::trackOperation,
+                time);
+        unlocker = new DisruptionUnlocker(
+                localEtcd, observer, cluster.disruptionRecord(), lifecycle.starter(), operations);
         rollouts = new Rollouts(
                 new RolloutStore(etcd, cluster.sharedState(), config.keys(), CoreConfig.CALL_TIMEOUT),
                 cluster.registry(),
                 operations,
-                dependencies,
+                localEtcd,
+                observer,
+                coordination,
+                gates,
+                hookRunner,
+                config.verifyTimeout(),
+                time,
                 state.endedRollouts(),
                 config.gateTimeout());
     }
 
-    Dependencies dependencies() {
-        return dependencies;
+    LocalEtcd localEtcd() {
+        return localEtcd;
+    }
+
+    ClusterObserver observer() {
+        return observer;
+    }
+
+    GateCheck gates() {
+        return gates;
+    }
+
+    DisruptionUnlocker unlocker() {
+        return unlocker;
     }
 
     public Operations operations() {

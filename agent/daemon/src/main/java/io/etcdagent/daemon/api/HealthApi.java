@@ -190,7 +190,7 @@ public final class HealthApi implements AgentApi.Health {
                 operations.current().orElse(null),
                 report.disruption(),
                 report.rollout(),
-                Stream.concat(Stream.of(operations.pendingWork().words()), rollouts.lastError().stream())
+                Stream.concat(operations.pendingWork().message().stream(), rollouts.lastError().stream())
                         .filter(warning -> !warning.isEmpty())
                         .findFirst()
                         .orElse(null));

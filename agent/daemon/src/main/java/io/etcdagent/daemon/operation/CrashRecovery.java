@@ -3,586 +3,608 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Heartbeat;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finishes what an operation or an earlier process of this agent left behind: an etcd that it may have stopped, a stop
- * that must last, or a disruption record of this member. It trusts the observed state more than the journal, and may
- * run whenever no operation runs.
+ * Completes the work that a failed operation or a previous agent process left behind: an etcd that may have been
+ * stopped, a stop that must remain in effect, or a disruption record of the local member. The observed state takes
+ * precedence over the checkpoint. A pass may run whenever no operation is running.
  *
- * <p>The cases, in the order in which they are checked. A replacement that is past its point of no return is not among
- * them: {@link Operations} continues it as an operation, once there is no {@linkplain #prepareResume obstacle}.
+ * <p>The cases are checked in this order:
  *
  * <ol>
- *   <li>The journal cannot be read: the member is brought back only if its record says that it should be running.
- *   <li>A recovery had changed nothing yet: what it had set up is removed.
- *   <li>An operator's step still runs: etcd is started when the step has ended.
- *   <li>This agent may have stopped etcd: it is started now. If that would do harm, it is held down until an operator
- *       starts it. All later cases need the record, and so a quorum.
- *   <li>The journal says that the member must stay down: it stays down, or is brought back if it was never stopped. The
- *       same applies to a reboot lock until the host was rebooted.
- *   <li>Only the record says so: the member stays down, unless it is running and may never have been stopped.
- *   <li>Journal and record contain nothing unfinished: there is nothing to do.
- *   <li>Otherwise the record is removed and the journal entry closed: at once if the member was never touched, else
- *       when its start gates are open.
+ *   <li>The checkpoint is unreadable: etcd is started only if the disruption record shows that it should be running.
+ *   <li>A replacement was not committed: it is cleaned up.
+ *   <li>A hook is still running: etcd is started after the hook exits.
+ *   <li>The agent may have stopped etcd: it is started now or, if that is unsafe, held down until an operator starts it.
+ *       All remaining cases need the disruption record, and therefore a quorum.
+ *   <li>The checkpoint has an explicit stop: the member stays down, unless the stop never took effect. The same applies
+ *       to a reboot lock until the host has rebooted.
+ *   <li>Only the record has an explicit stop: the member stays down, unless it is running and may never have been
+ *       stopped.
+ *   <li>Neither the checkpoint nor the record has unfinished work: there is nothing to do.
+ *   <li>Otherwise the record is removed and the checkpoint is completed: immediately if the member was never affected,
+ *       or else once it passes the start gates.
  * </ol>
+ *
+ * <p>A committed replacement is not handled here. {@link Operations} resumes it as an operation, see {@link #prepareResume}.
  */
 final class CrashRecovery {
 
     private static final Logger log = LoggerFactory.getLogger(CrashRecovery.class);
 
-    /** How long one pass waits for the start gates, besides the time that they must stay open. */
-    private static final Duration ONE_PASS = Duration.ofSeconds(10);
+    /** How long one pass waits for the start gates, not counting the settle time. */
+    private static final Duration PASS_TIMEOUT = Duration.ofSeconds(10);
+
+    /** etcd is started if a hook's state is unreadable for this long. Staying down is worse than disturbing a hook. */
+    private static final Duration HOOK_STATE_TIMEOUT = Duration.ofSeconds(30);
+
+    private static final PendingWork START_FAILED =
+            new PendingWork.Cleanup(Notice.of("The agent may have stopped etcd and cannot start it again.")
+                    .withNext(NextCommands.AGENT_LOG));
 
     /**
-     * If the state of a step is unknown for this long, etcd is started: leaving it down is worse than disturbing a
-     * step.
+     * The persisted state of the local node.
+     *
+     * @param running the checkpoint, if its operation is unfinished
+     * @param record the disruption record, if it belongs to the local member
      */
-    private static final Duration STEP_UNSEEN_FOR = Duration.ofSeconds(30);
-
-    private static final PendingWork NOT_STARTED = new PendingWork.Cleanup(
-            "this agent may have stopped etcd, and could not start it; see: journalctl -u etcd-agent");
-
-    private static final String WAY_BACK = "; start it with: etcd-agentctl start";
-
-    /** What the journal and the disruption record say about this node. */
-    private record Left(
+    private record RecoveryState(
             LocalNode node,
-            Optional<OperationCheckpoint> running,
-            Optional<DisruptionRecord.StoredDisruption> record) {}
+            @Nullable OperationCheckpoint running,
+            @Nullable StoredDisruption record) {
 
-    private final Dependencies deps;
+        @Nullable
+        Disruption disruption() {
+            return record == null ? null : record.disruption();
+        }
+
+        boolean mayHaveStoppedEtcd() {
+            return running != null && running.mayHaveStoppedEtcd();
+        }
+    }
+
+    private final EtcdUnit unit;
+    private final DisruptionRecord disruptionRecord;
+    private final OperationStore store;
+    private final MemberLifecycle lifecycle;
+    private final HookRunner hookRunner;
     private final Procedures procedures;
-    private final Heartbeat pulse;
+    private final Supplier<Optional<String>> bootId;
+    private final Heartbeat heartbeat;
+    private final Time time;
 
-    /** Shared by all passes, because a member may be down for hours and a pass takes seconds. */
+    /** Shared by all passes, because a member can be down for hours while a pass takes seconds. */
     private final RescueTimerRenewal timer;
 
-    /** The deadline of a step that an earlier process left running. The step gets its full time again. */
-    private Optional<Deadline> stepDeadline = Optional.empty();
+    /** The deadline of a hook that a previous agent process started. The hook gets its full timeout again. */
+    private @Nullable Deadline hookDeadline;
 
-    private Optional<Deadline> stepUnseenUntil = Optional.empty();
+    private @Nullable Deadline hookStateDeadline;
 
-    CrashRecovery(Dependencies deps, Procedures procedures, Heartbeat pulse) {
-        this.deps = deps;
+    CrashRecovery(
+            EtcdUnit unit,
+            Coordination coordination,
+            MemberLifecycle lifecycle,
+            HookRunner hookRunner,
+            Procedures procedures,
+            Supplier<Optional<String>> bootId,
+            Heartbeat heartbeat,
+            Time time) {
+        this.unit = unit;
+        this.disruptionRecord = coordination.record();
+        this.store = coordination.store();
+        this.lifecycle = lifecycle;
+        this.hookRunner = hookRunner;
         this.procedures = procedures;
-        this.pulse = pulse;
-        this.timer = new RescueTimerRenewal(deps.unit(), deps.time());
+        this.bootId = bootId;
+        this.heartbeat = heartbeat;
+        this.time = time;
+        this.timer = new RescueTimerRenewal(unit, time);
     }
 
     /**
-     * Makes one pass.
+     * Runs one pass and returns the work that remains.
      *
-     * @param node this node; empty until its member has answered once
+     * @param node the local node, or null until its member has responded once
      */
-    PendingWork reconcile(Optional<LocalNode> node) throws InterruptedException {
-        PendingWork left = look(node);
-        if (left instanceof PendingWork.None || left instanceof PendingWork.Maintenance) {
+    PendingWork reconcile(@Nullable LocalNode node) throws InterruptedException {
+        PendingWork pending = runPass(node);
+        if (pending instanceof PendingWork.None || pending instanceof PendingWork.Maintenance) {
             timer.reset();
         }
-        return left;
+        return pending;
     }
 
-    private PendingWork look(Optional<LocalNode> node) throws InterruptedException {
-        Optional<OperationCheckpoint> last;
+    private PendingWork runPass(@Nullable LocalNode node) throws InterruptedException {
+        OperationCheckpoint latest;
         try {
-            last = deps.journal().read().map(this::onceRebooted);
+            latest = store.read().map(this::advanceIfRebooted).orElse(null);
         } catch (OperationStoreException e) {
-            return withoutJournal(node, e);
+            recoverWithoutCheckpoint(node);
+            return new PendingWork.Cleanup(e.notice());
         }
-        if (last.filter(OperationCheckpoint::isUncommittedReplacement).isPresent()) {
-            return cleanUpRecovery(last.get());
+        if (latest != null && latest.isUncommittedReplacement()) {
+            return cleanUpReplacement(latest);
         }
-        Optional<OperationCheckpoint> running = last.filter(OperationCheckpoint::isRunning);
-        Optional<String> step = running.flatMap(this::runningStep);
-        if (step.isPresent()) {
-            return new PendingWork.Cleanup("the step " + step.get() + " of operation "
-                    + running.get().operationId() + " is still running; etcd is started when it ends");
+        OperationCheckpoint running = latest != null && latest.isRunning() ? latest : null;
+        if (running != null && isHookRunning(running)) {
+            return new PendingWork.Cleanup("Hook " + running.hook() + " of operation " + running.operationId()
+                    + " is still running. etcd will be started when the hook exits.");
         }
-        if (running.isPresent()
-                && running.get().mayHaveStoppedEtcd()
-                && !running.get().needsExplicitStart()) {
-            Optional<PendingWork> down =
-                    startOrHoldDown(running.get(), node.map(LocalNode::label).orElse("This node's member"));
-            if (down.isPresent()) {
-                return down.get();
+        if (running != null && running.mayHaveStoppedEtcd() && !running.needsExplicitStart()) {
+            Optional<PendingWork> notStarted = startOrHoldDown(running, label(node));
+            if (notStarted.isPresent()) {
+                return notStarted.get();
             }
-            running = running.map(entry -> entry.withHoldDownReason(null));
+            running = running.withHoldDownReason(null);
         }
-        if (node.isEmpty()) {
-            return running.filter(OperationCheckpoint::needsExplicitStart)
-                    .<PendingWork>map(stop -> new PendingWork.Maintenance(words("its member", stop)))
-                    .orElseGet(PendingWork.MemberUnknown::new);
+        if (node == null) {
+            return running != null && running.needsExplicitStart()
+                    ? new PendingWork.Maintenance(describeStop(label(null), running))
+                    : new PendingWork.MemberUnknown();
         }
-        Optional<DisruptionRecord.StoredDisruption> record;
+        StoredDisruption record;
         try {
-            record = ownRecord(node.get());
+            record = readLocalRecord(node).orElse(null);
         } catch (CoordinationException e) {
-            return withoutRecord(node.get(), running, e);
+            return pendingWorkWithoutRecord(node, running, e);
         }
         try {
-            return finish(new Left(node.get(), running, record), last);
+            return resolve(new RecoveryState(node, running, record), latest);
         } catch (OperationStoreException e) {
-            return new PendingWork.Cleanup(e.getMessage());
+            return new PendingWork.Cleanup(e.notice());
         }
     }
 
-    /** Treats a reboot lock as a start once the host was rebooted, because its member is coming back. */
-    private OperationCheckpoint onceRebooted(OperationCheckpoint entry) {
-        return entry.kind() == OperationKind.REBOOT_LOCK && entry.mayHaveStoppedEtcd() && isOfEarlierBoot(entry)
-                ? entry.withPhase(Phase.START)
-                : entry;
+    private static String label(@Nullable LocalNode node) {
+        return node == null ? "The local member" : node.label();
     }
 
-    private PendingWork finish(Left left, Optional<OperationCheckpoint> last)
+    /** Treats a reboot lock as a start once the host has rebooted, because the member is then expected to come up. */
+    private OperationCheckpoint advanceIfRebooted(OperationCheckpoint checkpoint) {
+        return checkpoint.kind() == OperationKind.REBOOT_LOCK
+                        && checkpoint.mayHaveStoppedEtcd()
+                        && isFromPreviousBoot(checkpoint)
+                ? checkpoint.withPhase(Phase.START)
+                : checkpoint;
+    }
+
+    private PendingWork resolve(RecoveryState state, @Nullable OperationCheckpoint latest)
             throws OperationStoreException, InterruptedException {
-        Optional<Disruption> disruption = left.record().map(DisruptionRecord.StoredDisruption::disruption);
-        // If the start could not be written to the journal, the record still has its phase.
-        boolean startBegan = disruption
-                .filter(record -> PhaseRules.hasReachedStart(record.kind(), record.phase()))
-                .isPresent();
-        if (left.running().filter(OperationCheckpoint::needsExplicitStart).isPresent() && !startBegan) {
-            return keepDown(left, left.running().get());
+        OperationCheckpoint running = state.running();
+        Disruption disruption = state.disruption();
+        // If the start could not be checkpointed, the record still shows it.
+        boolean startRecorded = disruption != null && PhaseRules.hasReachedStart(disruption.kind(), disruption.phase());
+        if (running != null && running.needsExplicitStart() && !startRecorded) {
+            return resolveExplicitStop(state, running);
         }
-        // Only the record shows a stop that no start has ended; the journal does not know it.
-        boolean stoppedByRecordAlone = disruption
-                .filter(Disruption::keepsMemberDown)
-                .filter(record -> last.filter(known ->
-                                known.isRunning() || known.operationId().equals(record.operation()))
-                        .isEmpty())
-                .isPresent();
-        if (stoppedByRecordAlone) {
-            // A stop that is refused at the last moment leaves its record behind if there is no quorum, and the journal
-            // may contain another operation by now.
-            boolean carriedOut = disruption.get().phase() != Phase.STOP
-                    || unitNow().filter(UnitState::isActive).isEmpty();
-            return carriedOut ? stayDown(disruption.get(), disruption.get().describe() + WAY_BACK) : bringBack(left);
+        if (disruption == null) {
+            if (running == null) {
+                return new PendingWork.None();
+            }
+            return running.mayHaveStoppedEtcd() ? startAndVerify(state) : complete(state, true);
         }
-        if (left.running().isEmpty() && left.record().isEmpty()) {
+        boolean sameOperation = latest != null && latest.operationId().equals(disruption.operation());
+        boolean stopOnlyInRecord = disruption.keepsMemberDown() && running == null && !sameOperation;
+        if (stopOnlyInRecord) {
+            // A stop that is refused at the last moment cannot remove its record without a quorum, and another
+            // operation
+            // may have replaced its checkpoint since.
+            boolean neverStopped = disruption.phase() == Phase.STOP
+                    && readUnitState().map(UnitState::isActive).orElse(false);
+            return neverStopped
+                    ? startAndVerify(state)
+                    : keepDown(disruption, Notice.of(disruption.describe()).withNext(NextCommands.START));
+        }
+        // The record of a finished operation means that the operation was undone but could not remove it.
+        boolean undone = sameOperation && running == null;
+        boolean affected = state.mayHaveStoppedEtcd()
+                || (!undone && PhaseRules.mayHaveAffectedEtcd(disruption.kind(), disruption.phase()));
+        // Do not wait for an unaffected member. It may have been unhealthy before, and the record blocks its restart.
+        return affected ? startAndVerify(state) : complete(state, true);
+    }
+
+    private Optional<StoredDisruption> readLocalRecord(LocalNode node) throws CoordinationException {
+        return disruptionRecord.read().filter(record -> node.owns(record.disruption()));
+    }
+
+    private static PendingWork pendingWorkWithoutRecord(
+            LocalNode node, @Nullable OperationCheckpoint running, CoordinationException readError) {
+        if (running == null) {
+            // No work is known to be pending, and the same error fails the gates of any request to stop a member.
             return new PendingWork.None();
         }
-        boolean touched = left.running()
-                        .filter(OperationCheckpoint::mayHaveStoppedEtcd)
-                        .isPresent()
-                || disruption.filter(record -> mayHaveTouched(record, last)).isPresent();
-        return touched ? bringBack(left) : clear(left);
+        if (running.needsExplicitStart()) {
+            return new PendingWork.Maintenance(describeStop(node.label(), running));
+        }
+        // The quorum may be permanently lost, so this state must allow a rebuild.
+        return new PendingWork.MemberUnhealthy(readError.getMessage());
     }
 
     /**
-     * Whether the operation of this record may have stopped or defragmented the member. Each phase is written to the
-     * record before it begins. If the member was not touched, the record is removed without waiting for the member to
-     * be healthy: it may have been unhealthy before, which may be why it was to be restarted, and nobody can restart it
-     * while the record exists.
+     * Starts etcd. Needs neither the record, the member ID nor a quorum, which may depend on this member. The start is
+     * requested even if etcd appears to be running, to cancel a stop job that may still be queued in systemd. For the
+     * same reason, nothing is cleaned up until a start request succeeds.
+     *
+     * @return the pending work if etcd was not started
      */
-    private static boolean mayHaveTouched(Disruption record, Optional<OperationCheckpoint> last) {
-        // If an operation has ended and its record still exists, the operation was undone, but the record could not be
-        // removed.
-        boolean undone = last.filter(
-                        known -> !known.isRunning() && known.operationId().equals(record.operation()))
-                .isPresent();
-        return !undone && PhaseRules.mayHaveAffectedEtcd(record.kind(), record.phase());
-    }
-
-    private Optional<DisruptionRecord.StoredDisruption> ownRecord(LocalNode node) throws CoordinationException {
-        return deps.record().read().filter(standing -> node.owns(standing.disruption()));
-    }
-
-    private PendingWork withoutRecord(
-            LocalNode node, Optional<OperationCheckpoint> running, CoordinationException unknown) {
-        if (running.isEmpty()) {
-            // Nothing is known to be pending, and a request to stop something meets the same failure at the gates.
-            return new PendingWork.None();
-        }
-        return running.get().needsExplicitStart()
-                ? new PendingWork.Maintenance(words(node.label(), running.get()))
-                // If the quorum is lost for good, a rebuild must be accepted.
-                : new PendingWork.MemberUnhealthy(unknown.getMessage());
-    }
-
-    /**
-     * Starts etcd. This needs neither the record nor the member's ID, nor a quorum, which may be missing only because
-     * this member is down. It is done even if etcd seems to be running, because a start cancels a stop that systemd has
-     * not carried out yet. Nothing is cleared until a start succeeds, because that stop may still come.
-     */
-    private Optional<PendingWork> startOrHoldDown(OperationCheckpoint entry, String member) {
-        String cause = entry.holdDownReason();
-        // The operator may be in the middle of the repair, such as copying the data back, so a passing preflight is not
-        // enough.
-        if (cause != null && unitNow().filter(unit -> !unit.isDown()).isEmpty()) {
-            return Optional.of(holdDown(member, cause));
+    private Optional<PendingWork> startOrHoldDown(OperationCheckpoint checkpoint, String memberLabel) {
+        String holdDownReason = checkpoint.holdDownReason();
+        // A passing preflight does not end the hold-down: the operator may still be copying data back.
+        if (holdDownReason != null && !isKnownToBeUp()) {
+            return Optional.of(holdDown(memberLabel, holdDownReason));
         }
         try {
-            deps.starter().start();
-            if (cause != null) {
-                deps.journal().tryWrite(entry.withHoldDownReason(null));
+            lifecycle.starter().start();
+            if (holdDownReason != null) {
+                store.tryWrite(checkpoint.withHoldDownReason(null));
             }
             return Optional.empty();
         } catch (HarmfulStartException e) {
-            deps.journal().tryWrite(entry.withHoldDownReason(e.getMessage()));
-            return Optional.of(holdDown(member, e.getMessage()));
+            store.tryWrite(checkpoint.withHoldDownReason(e.getMessage()));
+            return Optional.of(holdDown(memberLabel, e.getMessage()));
         } catch (UnitException e) {
-            log.error(
-                    "operation {} may have stopped etcd, and it could not be started: {}",
-                    entry.operationId(),
-                    e.getMessage());
-            return Optional.of(NOT_STARTED);
+            logStartFailure(checkpoint.operationId(), e);
+            return Optional.of(START_FAILED);
         }
     }
 
-    private PendingWork holdDown(String member, String cause) {
+    private PendingWork holdDown(String memberLabel, String reason) {
         timer.disarm();
-        return new PendingWork.Maintenance(OperationRun.heldDownMessage(member, cause));
+        return new PendingWork.Maintenance(OperationRun.holdDownNotice(memberLabel, List.of(reason)));
     }
 
-    private boolean start(OperationCheckpoint because) {
-        return start("operation " + because.operationId() + " may have stopped etcd");
-    }
-
-    /** Returns whether etcd is as it should be: started, or down because its start would do harm. */
-    private boolean start(String because) {
+    /**
+     * Starts etcd unless that is unsafe. Unlike {@link #startOrHoldDown}, this leaves the checkpoint and the rescue
+     * timer unchanged.
+     *
+     * @return false if the start failed and must be retried
+     */
+    private boolean startIfSafe(String operationId) {
         try {
-            deps.starter().start();
+            lifecycle.starter().start();
             return true;
         } catch (HarmfulStartException e) {
-            log.error("{}, but it is not started. {}", because, e.getMessage());
+            log.error("Operation {} may have stopped etcd, but starting it is unsafe: {}", operationId, e.getMessage());
             return true;
         } catch (UnitException e) {
-            log.error("{}, and it could not be started: {}", because, e.getMessage());
+            logStartFailure(operationId, e);
             return false;
         }
     }
 
+    private static void logStartFailure(String operationId, UnitException e) {
+        log.error("Cannot start etcd, which operation {} may have stopped: {}", operationId, e.getMessage());
+    }
+
     /**
-     * Cleans up after a recovery that had changed nothing. If it may have stopped a running etcd, or an earlier operation
-     * did, etcd is started first, because the quorum may need this member.
+     * Cleans up an uncommitted replacement. If it or the previous operation may have stopped a running etcd, etcd is
+     * started first, because the quorum may depend on this member.
      */
-    private PendingWork cleanUpRecovery(OperationCheckpoint recovery) {
-        Optional<OperationCheckpoint> stopped = recovery.baselineOrNone().unitDown()
-                ? Optional.ofNullable(recovery.previous())
-                : recovery.findUnfinished();
-        // An earlier recovery decides about its own start when it is cleaned up in turn.
-        stopped = stopped.filter(
-                entry -> !recovery.keepsMemberDown() && !entry.baselineOrNone().unitDown());
-        if (stopped.isPresent() && !start(stopped.get())) {
-            return NOT_STARTED;
+    private PendingWork cleanUpReplacement(OperationCheckpoint replacement) {
+        OperationCheckpoint stopper = replacement.baselineOrNone().unitDown()
+                ? replacement.previous()
+                : replacement.findUnfinished().orElse(null);
+        // A previous replacement that found etcd down decides about the start when it is cleaned up in turn.
+        if (stopper != null
+                && !replacement.keepsMemberDown()
+                && !stopper.baselineOrNone().unitDown()
+                && !startIfSafe(stopper.operationId())) {
+            return START_FAILED;
         }
-        String words = "recovery " + recovery.operationId() + " had changed nothing, and is ";
+        String name = replacement.kind().displayName() + " " + replacement.operationId();
         try {
-            procedures.getResumable(recovery.kind()).cleanUp(recovery);
-            return new PendingWork.Cleanup(words + "cleaned up");
+            procedures.getResumable(replacement.kind()).cleanUp(replacement);
+            return new PendingWork.Cleanup(name + " had no effect and was cleaned up.");
         } catch (CoordinationException | OperationStoreException e) {
-            String why = words + "not cleaned up yet: " + e.getMessage();
-            // If an earlier stop keeps the member down, the quorum may need it, so a start must be accepted.
-            return recovery.keepsMemberDown()
-                    ? new PendingWork.Maintenance(why + WAY_BACK)
-                    : new PendingWork.MemberUnhealthy(why);
+            Notice notice = Notice.of(name + " had no effect but cannot be cleaned up yet.")
+                    .withDetail(e.getMessage());
+            // If a previous stop keeps the member down, the quorum may depend on it, so a start must be accepted.
+            return replacement.keepsMemberDown()
+                    ? new PendingWork.Maintenance(notice.withNext(NextCommands.START))
+                    : new PendingWork.MemberUnhealthy(notice);
         }
     }
 
     /**
-     * What a replacement past its point of no return has to wait for; empty if it can continue now. If the replacement
-     * had already begun to start etcd, etcd is started in any case, because the quorum may need this member.
+     * Prepares a committed replacement for resumption. If it had reached the start phase, etcd is started right away,
+     * because the quorum may depend on this member.
+     *
+     * @return what the replacement is waiting for, or empty if it can be resumed now
      */
     Optional<PendingWork> prepareResume(OperationCheckpoint replacement) {
-        if (replacement.hasReachedStart() && start(replacement)) {
+        if (replacement.hasReachedStart() && startIfSafe(replacement.operationId())) {
             timer.ensureStarted();
             timer.renewIfDue();
         }
         return procedures.getResumable(replacement.kind()).resumeBlocker(replacement);
     }
 
-    // ---- an operator's step ----
+    // Hooks
 
     /**
-     * The step of a restart if it is still running, in which case etcd is not started yet. The step is ended when its
-     * time is up. It may be running without a journal entry, because after the stop a phase begins even if the journal
-     * cannot be written.
+     * Returns whether the hook of a restart is still running, and stops it if it has timed out. The hook can be running
+     * while the checkpoint is still in the stop phase, because later phases start even if they cannot be written.
      */
-    private Optional<String> runningStep(OperationCheckpoint entry) {
-        return Optional.ofNullable(entry.between())
-                .filter(name -> entry.mayHaveStoppedEtcd() && !entry.hasReachedStart())
-                .filter(name -> stillRuns(name, isOfEarlierBoot(entry)));
+    private boolean isHookRunning(OperationCheckpoint checkpoint) {
+        String name = checkpoint.hook();
+        if (name == null || !checkpoint.mayHaveStoppedEtcd() || checkpoint.hasReachedStart()) {
+            return false;
+        }
+        try {
+            return pollHook(name, isFromPreviousBoot(checkpoint));
+        } catch (UnitException e) {
+            // A single failed query proves nothing.
+            if (hookStateDeadline == null) {
+                hookStateDeadline = time.after(HOOK_STATE_TIMEOUT);
+            }
+            boolean retry = !hookStateDeadline.isExpired();
+            log.warn(
+                    "Cannot read the state of hook {}, {}: {}",
+                    name,
+                    retry ? "retrying" : "continuing anyway",
+                    e.getMessage());
+            return retry;
+        }
     }
 
-    private boolean stillRuns(String name, boolean ofEarlierBoot) {
-        try {
-            Optional<Hooks.RunningHook> step = deps.steps().findRunning(name);
-            if (step.isEmpty()) {
-                return false;
+    private boolean pollHook(String name, boolean rebooted) throws UnitException {
+        Hooks.RunningHook hook = hookRunner.hooks().findRunning(name).orElse(null);
+        if (hook == null) {
+            return false;
+        }
+        Optional<Hooks.HookResult> result = rebooted
+                ? Optional.of(new Hooks.HookResult(false, "the host was rebooted"))
+                : HookRunner.readResult(hook);
+        if (result.isPresent()) {
+            log.info(
+                    "Hook {}, started by a previous agent process, has exited: {}",
+                    name,
+                    result.get().message());
+        } else {
+            if (hookDeadline == null) {
+                log.info("Hook {}, started by a previous agent process, is still running", name);
+                hookDeadline = time.after(hookRunner.timeout());
             }
-            Optional<Hooks.HookResult> ended = ofEarlierBoot
-                    ? Optional.of(new Hooks.HookResult(false, "the host was rebooted"))
-                    : RestartOperation.ended(step.get());
-            if (ended.isEmpty() && stepDeadline.isEmpty()) {
-                log.info("the step {}, started before this agent was restarted, is still running", name);
-                stepDeadline = Optional.of(deps.time().after(deps.stepTimeout()));
-            }
-            if (ended.isEmpty() && !stepDeadline.get().isExpired()) {
-                stepUnseenUntil = Optional.empty();
-                // The process that armed the timer is gone, perhaps for almost five minutes, so the timer may be about
-                // to elapse.
+            if (!hookDeadline.isExpired()) {
+                hookStateDeadline = null;
+                // The previous process may have armed the timer almost five minutes ago, so it can be about to elapse.
                 timer.ensureStarted();
                 timer.renewIfDue();
                 return true;
             }
-            log.info(
-                    "the step {}, started before this agent was restarted: {}",
-                    name,
-                    ended.map(Hooks.HookResult::message)
-                            .orElse("it is stopped because it took longer than "
-                                    + deps.stepTimeout().toSeconds() + " s"));
-            step.get().stop(RestartOperation.HOOK_STOP_TIMEOUT);
-            return false;
-        } catch (UnitException e) {
-            // A single failed look proves nothing.
-            stepUnseenUntil = stepUnseenUntil.or(() -> Optional.of(deps.time().after(STEP_UNSEEN_FOR)));
-            boolean wait = !stepUnseenUntil.get().isExpired();
-            log.warn(
-                    "{} whether the step {} has ended: {}",
-                    wait ? "checking again" : "continuing without knowing",
-                    name,
-                    e.getMessage());
-            return wait;
+            log.info("{}", hookRunner.timeoutMessage(name));
         }
+        hook.stop(HookRunner.STOP_TIMEOUT);
+        return false;
     }
 
-    // ---- a stop that must last ----
+    // Explicit stops
 
-    /** The journal has a stop that no start has ended. The unit shows whether it was carried out. */
-    private PendingWork keepDown(Left left, OperationCheckpoint stop)
+    /** Handles a checkpointed stop or reboot lock. The unit state shows whether the stop took effect. */
+    private PendingWork resolveExplicitStop(RecoveryState state, OperationCheckpoint stop)
             throws OperationStoreException, InterruptedException {
         if (stop.phase() == Phase.STOP) {
-            Optional<UnitState> unit = unitNow();
-            if (unit.isEmpty() || unit.get().activeState() == UnitState.ActiveState.DEACTIVATING) {
-                return new PendingWork.Cleanup("it is not known yet whether etcd was stopped");
+            UnitState unitState = readUnitState().orElse(null);
+            if (unitState == null || unitState.activeState() == UnitState.ActiveState.DEACTIVATING) {
+                return new PendingWork.Cleanup("Cannot determine yet whether etcd was stopped.");
             }
-            if (!unit.get().isDown()
-                    && unit.get().invocationId().equals(Optional.ofNullable(stop.previousInvocationId()))) {
-                if (!start("the stop of operation " + stop.operationId() + " was not carried out")) {
-                    return NOT_STARTED;
+            boolean neverStopped = !unitState.isDown() && stop.isPreviousInvocation(unitState);
+            if (neverStopped) {
+                if (!startIfSafe(stop.operationId())) {
+                    return START_FAILED;
                 }
-                // Otherwise, if etcd were restarted before it is healthy, the stop would look as if it had been carried
-                // out.
-                deps.journal().tryWrite(stop.withPhase(Phase.START));
-                return bringBack(left);
+                // Otherwise, if etcd restarts before it is healthy, the stop would appear to have taken effect.
+                store.tryWrite(stop.withPhase(Phase.START));
+                return startAndVerify(state);
             }
-            deps.journal().tryWrite(stop.withPhase(Phase.HOOK));
+            store.tryWrite(stop.withPhase(Phase.HOOK));
         }
-        String words = words(left.node().label(), stop);
-        if (left.record().isEmpty()) {
+        Notice notice = describeStop(state.node().label(), stop);
+        StoredDisruption record = state.record();
+        if (record == null) {
             return new PendingWork.Maintenance(
-                    words + "; its disruption record was removed, so other members can be stopped");
+                    notice.withDetail("The disruption record was removed, so other members can be stopped."));
         }
-        DisruptionRecord.StoredDisruption record = left.record().get();
         if (record.disruption().operation().equals(stop.operationId())
                 && record.disruption().phase() != Phase.HOOK) {
             completeRecord(record);
         }
-        return stayDown(record.disruption(), words);
+        return keepDown(record.disruption(), notice);
     }
 
     /**
-     * Writes the last phase of a stop or a reboot lock into its record, if the agent died or etcd did not answer before
-     * that was done. By this phase etcd-agentctl reboot-lock recognizes a lock that is held, and a member that must not
-     * be started.
+     * Writes the final phase of a stop or a reboot lock to its record, in case the operation failed to do so.
+     * {@code etcd-agentctl reboot-lock} uses that phase to recognize a held lock and a member that must not be started.
      */
-    private void completeRecord(DisruptionRecord.StoredDisruption record) {
+    private void completeRecord(StoredDisruption record) {
         try {
-            deps.record().advance(record, Phase.HOOK);
+            disruptionRecord.advance(record, Phase.HOOK);
         } catch (CoordinationException e) {
             log.warn("{}", e.getMessage());
         }
     }
 
-    private PendingWork stayDown(Disruption stop, String words) {
-        boolean runs = stop.kind() == OperationKind.STOP
-                && unitNow().filter(unit -> !unit.isDown()).isPresent();
+    private PendingWork keepDown(Disruption stop, Notice notice) {
+        boolean startedExternally = stop.kind() == OperationKind.STOP && isKnownToBeUp();
         return new PendingWork.Maintenance(
-                runs ? words + "; but etcd is running, because somebody else started it" : words);
+                startedExternally
+                        ? notice.withDetail("etcd is running because it was started outside the agent.")
+                        : notice);
     }
 
-    private static String words(String member, OperationCheckpoint stop) {
-        boolean down = stop.kind() == OperationKind.STOP;
-        return member
-                + (down ? " has been kept down on purpose since " : " has been ready for a reboot of its host since ")
-                + stop.startedAt() + ", requested by "
-                + stop.requestedBy() + (stop.reason().isEmpty() ? "" : ": " + stop.reason()) + " (operation "
-                + stop.operationId() + ")"
-                + (down ? WAY_BACK : "; if you do not reboot it: etcd-agentctl reboot-lock release");
+    private static Notice describeStop(String memberLabel, OperationCheckpoint stop) {
+        Notice notice = stop.kind() == OperationKind.STOP
+                ? Notice.of(memberLabel + " has been stopped for maintenance since " + stop.startedAt() + ".")
+                        .withNext(NextCommands.START)
+                : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
+                        .withNext(NextCommands.RELEASE_REBOOT_LOCK);
+        return notice.withDetail("Operation " + stop.operationId() + " was requested by " + stop.requestedBy()
+                + (stop.reason().isEmpty() ? "" : ": " + stop.reason()));
     }
 
-    private Optional<UnitState> unitNow() {
+    private boolean isKnownToBeUp() {
+        return readUnitState().map(state -> !state.isDown()).orElse(false);
+    }
+
+    private Optional<UnitState> readUnitState() {
         try {
-            return Optional.of(deps.unit().state());
+            return Optional.of(unit.state());
         } catch (UnitException e) {
             log.warn("{}", e.getMessage());
             return Optional.empty();
         }
     }
 
-    // ---- a member that is not back ----
+    // Verification and cleanup
 
-    private PendingWork bringBack(Left left) throws OperationStoreException, InterruptedException {
-        MemberStart member = member(left);
-        Deadline onePass = deps.time().after(ONE_PASS);
-        boolean defragmented = isOnlyDefragmented(left);
-        if (!defragmented) {
+    private PendingWork startAndVerify(RecoveryState state) throws OperationStoreException, InterruptedException {
+        MemberStart start = lifecycle.newRecoveryStart(state.node(), state.running(), timer, new LoggingListener());
+        Deadline deadline = time.after(PASS_TIMEOUT);
+        // A defragmentation never stops etcd, so etcd is started only if it has crashed. The record is kept until the
+        // member is healthy, because etcd continues to defragment after the agent dies.
+        Disruption disruption = state.disruption();
+        boolean onlyDefragmented = !state.mayHaveStoppedEtcd() && disruption != null && disruption.leavesEtcdRunning();
+        if (!onlyDefragmented) {
             timer.ensureStarted();
         }
-        List<GateView> failed = defragmented ? member.awaitHealthy(onePass) : member.startAndAwaitHealthy(onePass);
-        if (failed.isEmpty()) {
-            return clear(left);
+        List<GateView> failedGates =
+                onlyDefragmented ? start.awaitHealthy(deadline) : start.startAndAwaitHealthy(deadline);
+        if (failedGates.isEmpty()) {
+            return complete(state, true);
         }
-        if (StartGates.isMismatch(failed)) {
-            log.error("{} is up, but failed its verification: {}", left.node().label(), Gate.summary(failed));
-            return clear(left, false);
+        String label = state.node().label();
+        if (StartGates.isMismatch(failedGates)) {
+            log.error("{} is up but failed its verification: {}", label, Gate.summary(failedGates));
+            return complete(state, false);
         }
-        return new PendingWork.MemberUnhealthy(
-                defragmented
-                        ? left.node().label() + " has been unhealthy since its defragmentation began (operation "
-                                + left.record().get().disruption().operation() + "): " + Gate.summary(failed)
-                                + "; its disruption record stays until it is healthy; if an operator has stopped etcd, start it manually: "
-                                + deps.unit().manualCommands().start()
-                        : left.node().label() + " is not healthy yet: " + Gate.summary(failed));
+        if (!onlyDefragmented) {
+            return new PendingWork.MemberUnhealthy(
+                    Notice.of(label + " is not healthy yet.").withDetail(Gate.summary(failedGates)));
+        }
+        return new PendingWork.MemberUnhealthy(Notice.of(
+                        label + " has been unhealthy since its defragmentation began (operation "
+                                + Objects.requireNonNull(disruption).operation() + ").")
+                .withDetail(Gate.summary(failedGates))
+                .withDetail("The disruption record is kept until the member is healthy.")
+                .withNext("If etcd was stopped manually", unit.manualCommands().start()));
     }
 
     /**
-     * Whether only the record of a defragmentation is left. A defragmentation never stops etcd, so etcd is started
-     * only if it has crashed. The record stays until the member is
-     * healthy, because etcd goes on defragmenting even if the agent dies.
-     */
-    private static boolean isOnlyDefragmented(Left left) {
-        return left.running().filter(OperationCheckpoint::mayHaveStoppedEtcd).isEmpty()
-                && left.record()
-                        .filter(standing -> standing.disruption().leavesEtcdRunning())
-                        .isPresent();
-    }
-
-    /** It is not known whether etcd was ever stopped, so the earlier run need not have ended. */
-    private MemberStart member(Left left) {
-        return new MemberStart(
-                deps,
-                left.node(),
-                Optional.empty(),
-                left.running().map(MemberStart::expectation).orElse(new StartGates.StartExpectation(Set.of(), 0, true)),
-                Duration.ofMillis(
-                        left.running().map(OperationCheckpoint::settleMillis).orElse(0L)),
-                GateId.findAll(
-                        left.running().map(OperationCheckpoint::overrides).orElse(List.of())),
-                timer,
-                new MemberStart.ProgressListener() {
-                    @Override
-                    public void reportProgress(String message) {
-                        log.warn("{}", message);
-                    }
-
-                    @Override
-                    public void reportWaiting(List<GateView> closed) {
-                        pulse.recordProgress();
-                        log.debug("waiting for {}", Gate.summary(closed));
-                    }
-                });
-    }
-
-    private PendingWork clear(Left left) throws OperationStoreException {
-        return clear(left, true);
-    }
-
-    /**
-     * The record is removed even if the timer cannot be disarmed, because the record blocks all other members.
+     * Removes the record and completes the checkpoint. A timer that cannot be disarmed does not prevent this, because
+     * the record blocks all other members.
      *
-     * @param verified false if the member came back to other members or with older data
+     * @param verified false if the member came back with different peers or older data
      */
-    private PendingWork clear(Left left, boolean verified) throws OperationStoreException {
+    private PendingWork complete(RecoveryState state, boolean verified) throws OperationStoreException {
         timer.disarm();
-        if (left.record().isPresent()) {
+        StoredDisruption record = state.record();
+        if (record != null) {
             try {
-                deps.record().clear(left.record().get().token());
+                disruptionRecord.clear(record.token());
             } catch (CoordinationException e) {
                 return new PendingWork.Cleanup(e.getMessage());
             }
             log.info(
-                    "the disruption record of operation {} is removed; nothing is left to do for {}",
-                    left.record().get().disruption().operation(),
-                    left.node().label());
+                    "Removed the disruption record of operation {} on {}",
+                    record.disruption().operation(),
+                    state.node().label());
         }
-        if (left.running().isPresent()) {
-            OperationCheckpoint entry = left.running().get();
-            OperationCheckpoint ended = wasRebooted(entry) && verified
-                    ? entry.withPhase(Phase.CLEANUP).withState(OperationState.SUCCEEDED)
-                    : (wasRestarted(entry) ? entry.withPhase(Phase.START) : entry).withState(OperationState.FAILED);
-            deps.journal().write(verified ? ended : ended.withMismatch());
+        OperationCheckpoint running = state.running();
+        if (running != null) {
+            OperationCheckpoint completed = toCompleted(running, verified);
+            store.write(verified ? completed : completed.withMismatch());
         }
         return new PendingWork.None();
     }
 
-    /** Whether a restart that was to reboot this host has succeeded, which is only known after the next boot. */
-    private boolean wasRebooted(OperationCheckpoint entry) {
-        return entry.isReboot() && entry.mayHaveStoppedEtcd() && isOfEarlierBoot(entry);
+    private OperationCheckpoint toCompleted(OperationCheckpoint checkpoint, boolean verified) {
+        // An operation that reboots the host can only succeed after the next boot.
+        boolean rebooted = checkpoint.isReboot() && checkpoint.mayHaveStoppedEtcd() && isFromPreviousBoot(checkpoint);
+        if (rebooted && verified) {
+            return checkpoint.withPhase(Phase.CLEANUP).withState(OperationState.SUCCEEDED);
+        }
+        return (wasRestarted(checkpoint) ? checkpoint.withPhase(Phase.START) : checkpoint)
+                .withState(OperationState.FAILED);
     }
 
-    private boolean isOfEarlierBoot(OperationCheckpoint entry) {
-        String before = entry.bootId();
-        return before != null
-                && deps.bootId().filter(now -> !now.equals(before)).isPresent();
+    private boolean isFromPreviousBoot(OperationCheckpoint checkpoint) {
+        if (checkpoint.bootId() == null) {
+            return false;
+        }
+        String currentBootId = bootId.get().orElse(null);
+        return currentBootId != null && !currentBootId.equals(checkpoint.bootId());
     }
 
     /**
-     * Whether a restart succeeded although the journal only says that etcd was about to be stopped, because the agent
-     * died too early. Otherwise a rollout would restart the member again. Never true for a restart with a step, because
-     * that step did not run.
+     * Returns whether etcd was restarted although the agent died with the checkpoint in the stop phase. A rollout would
+     * otherwise restart the member again. Always false for a restart with a hook, because the hook did not run.
      */
-    private boolean wasRestarted(OperationCheckpoint entry) {
-        return entry.kind() == OperationKind.RESTART
-                && entry.phase() == Phase.STOP
-                && entry.between() == null
-                && entry.previousInvocationId() != null
-                && unitNow()
-                        .flatMap(UnitState::invocationId)
-                        .filter(now -> !now.equals(entry.previousInvocationId()))
-                        .isPresent();
+    private boolean wasRestarted(OperationCheckpoint checkpoint) {
+        if (checkpoint.kind() != OperationKind.RESTART
+                || checkpoint.phase() != Phase.STOP
+                || checkpoint.hook() != null
+                || checkpoint.previousInvocationId() == null) {
+            return false;
+        }
+        String invocationId = readUnitState().flatMap(UnitState::invocationId).orElse(null);
+        return invocationId != null && !invocationId.equals(checkpoint.previousInvocationId());
     }
 
-    // ---- a journal that cannot be understood ----
-
-    /**
-     * Without a readable journal nothing is stopped. A member is brought back if its record says that it should be
-     * running. In all other cases etcd is left as it is, running or not.
-     */
-    private PendingWork withoutJournal(Optional<LocalNode> node, OperationStoreException unreadable)
-            throws InterruptedException {
+    /** Starts etcd if the disruption record shows that it should be running, and otherwise leaves it unchanged. */
+    private void recoverWithoutCheckpoint(@Nullable LocalNode node) throws InterruptedException {
+        if (node == null) {
+            return;
+        }
         try {
-            Optional<DisruptionRecord.StoredDisruption> record =
-                    node.isPresent() ? ownRecord(node.get()) : Optional.empty();
-            boolean comesBack = record.map(DisruptionRecord.StoredDisruption::disruption)
-                    .filter(found -> !found.keepsMemberDown())
-                    .filter(found -> found.leavesEtcdRunning()
-                            || start("according to the disruption record this agent may have stopped etcd"))
-                    .isPresent();
-            if (comesBack) {
-                bringBack(new Left(node.get(), Optional.empty(), record));
+            StoredDisruption record = readLocalRecord(node).orElse(null);
+            if (record == null || record.disruption().keepsMemberDown()) {
+                return;
+            }
+            if (record.disruption().leavesEtcdRunning()
+                    || startIfSafe(record.disruption().operation())) {
+                startAndVerify(new RecoveryState(node, null, record));
             }
         } catch (CoordinationException | OperationStoreException e) {
             log.warn("{}", e.getMessage());
         }
-        return new PendingWork.Cleanup(unreadable.getMessage());
+    }
+
+    private final class LoggingListener implements MemberStart.ProgressListener {
+
+        @Override
+        public void reportProgress(String message) {
+            log.warn("{}", message);
+        }
+
+        @Override
+        public void reportWaiting(List<GateView> failedGates) {
+            heartbeat.recordProgress();
+            log.debug("Waiting for {}", Gate.summary(failedGates));
+        }
     }
 }

@@ -4,9 +4,11 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
 import java.util.Optional;
@@ -14,111 +16,137 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Removes a disruption record if its owner does not.
+ * Removes a disruption record that its owner has failed to remove.
  *
- * <p>A healthy member proves little: its agent may be paused right before the stop, after all its checks. Only that
- * agent can know, so only it unlocks without force, and only while no operation runs. Two agents never share a node
- * (see {@link io.etcdagent.daemon.storage.StateDirectory}).
+ * <p>A healthy member does not prove that the record is obsolete, because its agent may be paused between the final gate
+ * check and the stop. Only that agent can tell, so only it unlocks without force, and only while no operation is
+ * running. Two agents never share a node, see {@link io.etcdagent.daemon.storage.StateDirectory}.
  */
-public record DisruptionUnlocker(Dependencies deps, Operations operations) {
+public final class DisruptionUnlocker {
 
     private static final Logger log = LoggerFactory.getLogger(DisruptionUnlocker.class);
 
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final DisruptionRecord disruptionRecord;
+    private final EtcdStarter starter;
+    private final Operations operations;
+
+    public DisruptionUnlocker(
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            DisruptionRecord disruptionRecord,
+            EtcdStarter starter,
+            Operations operations) {
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.disruptionRecord = disruptionRecord;
+        this.starter = starter;
+        this.operations = operations;
+    }
+
     /**
-     * Removes the record.
+     * Removes the disruption record.
      *
-     * @param operation the operation that the record must name
-     * @param force whether the caller vouches for the recorded node. The record must still belong to the named
-     *     operation, and nobody can vouch for this node while its own agent is busy
-     * @throws CoordinationException when the record cannot be read or removed, or is of another version
+     * @param operationId the operation to which the record must belong
+     * @param force whether to skip the checks of the recorded member; a record of the local member is still not removed
+     *     while this agent is busy
+     * @throws CoordinationException if the record cannot be read or removed, or has an unsupported version
      */
-    public void unlock(String operation, String reason, String requestedBy, boolean force)
+    public void unlock(String operationId, String reason, String requestedBy, boolean force)
             throws RequestRefusedException, CoordinationException {
-        DisruptionRecord.StoredDisruption standing = deps.record()
+        StoredDisruption record = disruptionRecord
                 .read()
-                .orElseThrow(() -> refused("there is no disruption record, so there is nothing to unlock"));
-        Disruption disruption = standing.disruption();
-        if (!disruption.operation().equals(operation)) {
-            throw refused("the disruption record belongs to operation " + disruption.operation() + ", not to "
-                    + operation
-                    + ": " + disruption.describe() + "; see: etcd-agentctl lock");
+                .orElseThrow(() -> refusal(Notice.of("There is no disruption record to remove.")));
+        Disruption disruption = record.disruption();
+        if (!disruption.operation().equals(operationId)) {
+            throw refusal(Notice.of("The disruption record belongs to operation " + disruption.operation() + ", not to "
+                            + operationId + ".")
+                    .withDetail(disruption.describe())
+                    .withNext("To see the record", "etcd-agentctl lock"));
         }
-        boolean ofThisNode = deps.node()
-                .get()
-                .filter(local -> local.member().hex().equals(disruption.memberId()))
-                .isPresent();
+        LocalNode node = localEtcd.node().orElse(null);
+        boolean local = node != null && node.member().hex().equals(disruption.memberId());
         String label = disruption.memberName() + " (" + disruption.memberId() + ")";
-        if (ofThisNode) {
-            refuseWhileBusy(label);
+        if (local) {
+            refuseIfBusy(label);
         }
         if (!force) {
-            if (!ofThisNode) {
-                throw refused("only the agent of " + label + " can know that nothing is about to be stopped there:"
-                        + " run this on " + disruption.host() + "; if that host or its agent is gone for good:"
-                        + " etcd-agentctl unlock " + operation + " --force --reason TEXT");
+            if (!local) {
+                String command = "etcd-agentctl unlock " + operationId;
+                throw refusal(Notice.of("Only the agent of " + label
+                                + " can verify that its member is not about to be stopped.")
+                        .withNext("On " + disruption.host(), command + " --reason TEXT")
+                        .withNext("If that host or its agent is permanently lost", command + " --force --reason TEXT"));
             }
-            refuseUnlessOver(disruption, label);
+            refuseIfStillDisrupted(disruption, label);
         }
-        deps.record().clear(standing.token());
+        disruptionRecord.clear(record.token());
         log.warn(
-                "the disruption record was removed{} by {}: {}; it said: {}",
+                "Disruption record removed{} by {} (reason: {}): {}",
                 force ? " by force" : "",
                 requestedBy,
                 reason,
                 disruption.describe());
     }
 
-    private static RequestRefusedException refused(String words) {
-        return new RequestRefusedException(RequestRefusedException.Reason.CONFLICT, words);
+    private static RequestRefusedException refusal(Notice notice) {
+        return new RequestRefusedException(RequestRefusedException.Reason.CONFLICT, notice);
     }
 
-    private void refuseWhileBusy(String label) throws RequestRefusedException {
+    private void refuseIfBusy(String label) throws RequestRefusedException {
         if (!operations.hasCheckedPendingWork()) {
-            throw refused("the agent of " + label
-                    + " has just started and is checking for unfinished operations; try again in a moment");
+            throw refusal(
+                    Notice.of("The agent of " + label + " has just started and is checking for unfinished operations.")
+                            .withDetail("Retry in a moment."));
         }
-        Optional<OperationView> busy = operations.current();
-        if (busy.isPresent()) {
-            throw refused(
-                    "operation " + busy.get().id() + " (" + busy.get().kind().wireName() + ", "
-                            + busy.get().phase().wireName() + ") is running on " + label
-                            + " and removes the record when it ends; see: etcd-agentctl status");
+        OperationView running = operations.current().orElse(null);
+        if (running != null) {
+            throw refusal(Notice.of(
+                            "Operation " + running.id() + " (" + running.kind().wireName() + ", phase "
+                                    + running.phase().wireName() + ") is running on " + label
+                                    + " and will remove the record when it ends.")
+                    .withNext(NextCommands.STATUS));
         }
     }
 
-    private void refuseUnlessOver(Disruption disruption, String label) throws RequestRefusedException {
+    private void refuseIfStillDisrupted(Disruption disruption, String label) throws RequestRefusedException {
         if (disruption.kind() == OperationKind.STOP) {
-            throw refused(label + " was stopped for maintenance; start it again with: etcd-agentctl start");
+            throw refusal(Notice.of(label + " was stopped for maintenance.").withNext(NextCommands.START));
         }
         if (disruption.kind() == OperationKind.REBOOT_LOCK
-                && operations.pendingWork() instanceof PendingWork.Maintenance held) {
-            throw refused(held.words());
+                && operations.pendingWork() instanceof PendingWork.Maintenance maintenance) {
+            throw refusal(maintenance.notice());
         }
         if (!disruption.leavesEtcdRunning()) {
-            if (operations.pendingWork() instanceof PendingWork.Cleanup unfinished) {
-                // An operator's step may be working on etcd, and the start below would disturb it.
-                throw refused("the disruption record cannot be removed yet: " + unfinished.words());
+            if (operations.pendingWork() instanceof PendingWork.Cleanup cleanup) {
+                // A hook may be running, and the start below would interfere with it.
+                throw refusal(cleanup.notice().asCauseOf("The disruption record cannot be removed yet."));
             }
             try {
-                // systemd may still have a stop in its queue; a start takes that back.
-                deps.starter().startOrFail();
+                // Cancels a stop job that may still be queued in systemd.
+                starter.startOrFail();
             } catch (UnitException e) {
-                throw refused("it is not known whether " + label
-                        + " is about to be stopped, because its unit cannot be started: " + e.getMessage());
+                throw refusal(Notice.of("Cannot determine whether " + label + " is about to be stopped.")
+                        .withDetail("Cannot start the unit: " + e.getMessage()));
             }
         }
-        ClusterView cluster = deps.cluster();
+        ClusterView cluster = observer.observeCluster();
         Optional<Member> member = cluster.find(MemberId.parse(disruption.memberId()));
-        Optional<String> unhealthy = member.isEmpty()
-                ? Optional.of(label + " is not on the member list")
+        Optional<String> unhealthyReason = member.isEmpty()
+                ? Optional.of(label + " is not in the member list")
                 : cluster.unhealthyReason(member.get());
-        if (unhealthy.isPresent()) {
-            throw refused(unhealthy.get() + "; no other member may be stopped until it is healthy; "
-                    + (disruption.leavesEtcdRunning()
-                            ? "wait until it answers again; if its etcd is down, this agent did not stop it and does"
-                                    + " not start it; start it manually: "
-                                    + deps.unit().manualCommands().start()
-                            : "start it first: etcd-agentctl start"));
+        if (unhealthyReason.isPresent()) {
+            Notice notice = Notice.of("The disruption record cannot be removed until the member is healthy.")
+                    .withDetail(unhealthyReason.get());
+            throw refusal(
+                    disruption.leavesEtcdRunning()
+                            ? notice.withDetail(
+                                            "Wait until the member responds. The agent did not stop it and will not start it.")
+                                    .withNext(
+                                            "If etcd is down",
+                                            localEtcd.unit().manualCommands().start())
+                            : notice.withNext(NextCommands.START));
         }
     }
 }

@@ -6,31 +6,39 @@ import io.etcdagent.daemon.preflight.PreflightFinding.Severity;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
-import java.util.function.Supplier;
 
-/** The only way in which operations start etcd: after the preflight. {@code LayersTest} holds that. */
-public record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, OperationStore journal) {
+/** Starts etcd after a preflight. {@code LayersTest} enforces that operations have no other way to start it. */
+public final class EtcdStarter {
+
+    private final LocalEtcd localEtcd;
+    private final OperationStore store;
+
+    EtcdStarter(LocalEtcd localEtcd, OperationStore store) {
+        this.localEtcd = localEtcd;
+        this.store = store;
+    }
 
     /**
-     * Asks systemd to start etcd, and returns at once.
+     * Asks systemd to start etcd, without waiting for the result.
      *
      * @throws HarmfulStartException if etcd is not running and must not be started
-     * @throws UnitException if systemd refused, or the preflight itself failed; a later attempt may succeed
+     * @throws UnitException if systemd rejected the request or the preflight could not run; a retry may succeed
      */
     public void start() throws UnitException, HarmfulStartException {
+        EtcdUnit unit = localEtcd.unit();
         PreflightReport report = runPreflight();
-        // The start of an active unit starts nothing. It cancels a stop that systemd has not carried out yet.
+        // Starting an active unit is always safe: it only cancels a stop job that is still queued in systemd.
         if (!report.startBlockers().isEmpty() && !unit.state().isActive()) {
-            PreflightFinding worst = report.startBlockers().get(0);
-            if (worst.severity() == Severity.UNKNOWN) {
-                throw new UnitException(worst.message());
+            PreflightFinding mostSevere = report.startBlockers().get(0);
+            if (mostSevere.severity() == Severity.UNKNOWN) {
+                throw new UnitException(mostSevere.message());
             }
             throw new HarmfulStartException(NextStartGate.checkStart(report));
         }
         unit.start();
     }
 
-    /** Like {@link #start}, for a caller that treats every start that did not happen alike. */
+    /** Like {@link #start}, for callers that need not distinguish a harmful start from other failures. */
     public void startOrFail() throws UnitException {
         try {
             start();
@@ -39,8 +47,8 @@ public record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Op
         }
     }
 
-    /** The preflight, without what a running recovery or rebuild has changed deliberately. */
+    /** Runs the preflight, ignoring the findings that are expected during a recovery or a rebuild. */
     PreflightReport runPreflight() {
-        return journal.withoutExpectedFindings(preflight.get());
+        return store.withoutExpectedFindings(localEtcd.runPreflight());
     }
 }

@@ -3,8 +3,8 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
@@ -25,18 +25,19 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Collects the current state that the gates before an operation depend on, and checks the gates: for dry runs, for
- * rollouts, and for operations before each critical step. Also refuses requests that can never be carried out.
+ * Collects the inputs of the stop gates and evaluates them, for dry runs, for rollouts, and before each critical step of
+ * an operation.
  */
 public final class GateCheck implements OperationGates {
 
-    /** The lock must stay valid for at least its time to live divided by this, which is 5 of 30 seconds. */
-    private static final int LOCK_NEEDED_PART = 6;
+    /** The lock must remain valid for at least its TTL divided by this value, which is 5 of 30 seconds. */
+    private static final int MIN_LOCK_VALIDITY_DIVISOR = 6;
 
-    /** Lock and record are not read without a quorum, because an operator would only have to wait for the failure. */
-    private static final String NO_QUORUM = "no member can read through a quorum";
+    /** Without a quorum, the lock and the record are not read, because the reads would only time out. */
+    private static final String NO_QUORUM = "no member serves linearizable reads";
 
     /** A gate that is evaluated in addition to the stop gates. */
     @FunctionalInterface
@@ -44,155 +45,125 @@ public final class GateCheck implements OperationGates {
         GateView check(ClusterView cluster, Set<GateId> overrides);
     }
 
-    private final Dependencies deps;
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final Coordination coordination;
     private final List<ExtraGate> extraGates;
 
-    GateCheck(Dependencies deps) {
-        this(deps, List.of());
+    public GateCheck(LocalEtcd localEtcd, ClusterObserver observer, Coordination coordination) {
+        this(localEtcd, observer, coordination, List.of());
     }
 
-    private GateCheck(Dependencies deps, List<ExtraGate> extraGates) {
-        this.deps = deps;
+    private GateCheck(
+            LocalEtcd localEtcd, ClusterObserver observer, Coordination coordination, List<ExtraGate> extraGates) {
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.coordination = coordination;
         this.extraGates = extraGates;
     }
 
     /** Returns the stop gates followed by the given gate. */
     public OperationGates withExtraGate(ExtraGate gate) {
-        return new GateCheck(deps, List.of(gate));
+        return new GateCheck(localEtcd, observer, coordination, List.of(gate));
     }
 
-    // ---- whether it can ever be done ----
-
-    /** Refuses what is never possible, regardless of what the node is doing. May call systemd, which can take long. */
-    void refuseIfImpossible(OperationRequest request, Set<GateId> overridable) throws RequestRefusedException {
-        OperationKind kind = request.kind();
-
-        List<String> soft = overridable.stream().map(GateId::wireName).sorted().toList();
-        for (String name : overrideNames(request)) {
-            if (!soft.contains(name)) {
-                throw unsupported("the gate " + name + " cannot be overridden for the operation " + kind.wireName()
-                        + (soft.isEmpty() ? ", nor can any other" : "; these can: " + String.join(", ", soft)));
-            }
-        }
-        String step = request.hook();
-        if (step != null) {
-            if (kind != OperationKind.RESTART) {
-                throw unsupported("only a restart runs a step between stop and start");
-            }
-            Optional<String> obstacle = deps.steps().blocker(step);
-            if (obstacle.isPresent()) {
-                throw unsupported("the step " + step + " cannot be run, so nothing was stopped: " + obstacle.get());
-            }
-        }
-    }
-
-    private static RequestRefusedException unsupported(String words) {
-        return new RequestRefusedException(RequestRefusedException.Reason.UNSUPPORTED, words);
-    }
-
-    /** The soft gates that the request overrides. */
+    /** Returns the gates that the request overrides. */
     public static Set<GateId> overrides(OperationRequest request) {
-        return GateId.findAll(overrideNames(request));
+        return GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()));
     }
 
-    private static List<String> overrideNames(OperationRequest request) {
-        return Objects.requireNonNullElse(request.overrides(), List.of());
-    }
-
-    /** Returns the given names and those of the start gates that can be overridden. */
-    public static Set<GateId> overridableWithStartGates(Set<GateId> names) {
-        Set<GateId> overridable = new TreeSet<>(names);
+    /** Returns the given gates and the start gates that can be overridden. */
+    public static Set<GateId> overridableWithStartGates(Set<GateId> gates) {
+        Set<GateId> overridable = new TreeSet<>(gates);
         overridable.addAll(StartGates.overridable());
         return overridable;
     }
 
-    // ---- whether it can be done now ----
-
-    /** Checks the gates that a restart would have to pass now. */
+    /** Evaluates the gates of a restart. */
     public List<GateView> dryRun() {
         return dryRun(OperationRequest.of(OperationKind.RESTART));
     }
 
     @Override
     public List<GateView> dryRun(OperationRequest request) {
-        return withNextStart(request, withoutLock(request));
+        return appendNextStartGate(request, evaluateWithoutLock(request));
+    }
+
+    /** {@inheritDoc} Skips the slow preflight if all other gates pass, because the operation runs it anyway. */
+    @Override
+    public List<GateView> failedGates(OperationRequest request) {
+        List<GateView> failedGates = Gate.failed(evaluateWithoutLock(request));
+        return failedGates.isEmpty() ? failedGates : Gate.failed(appendNextStartGate(request, failedGates));
     }
 
     /**
-     * Adds the gate next-start. A restart checks it once before its stop, because it takes longer than all other gates, and
-     * what goes wrong after that is found by the check before the start.
+     * {@inheritDoc}
+     *
+     * <p>The recheck after the record is written skips the slow preflight. Later problems are caught by the preflight
+     * before the start.
      */
-    private List<GateView> withNextStart(OperationRequest request, List<GateView> others) {
-        List<GateView> gates = new ArrayList<>(others);
-        if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
-            gates.add(NextStartGate.checkRestart(deps.preflight().get()));
-        }
-        return gates;
-    }
-
-    /** The gates that fail now, to refuse a request before it becomes an operation. That checks next-start itself. */
-    @Override
-    public List<GateView> failedGates(OperationRequest request) {
-        List<GateView> failed = Gate.failed(withoutLock(request));
-        return failed.isEmpty() ? failed : Gate.failed(withNextStart(request, failed));
-    }
-
-    private List<GateView> withoutLock(OperationRequest request) {
-        HealthObservation seen = deps.freshLook().get();
-        LockState lockState = lockState(seen.cluster());
-        RecordState recordState = recordState(seen.cluster(), disruption -> false);
-        return stopGates(request, seen, lockState, recordState, Optional.empty());
-    }
-
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
-        HealthObservation seen = deps.freshLook().get();
+        HealthObservation observation = observer.observe();
         LockState lockState = heldLockState(claim);
         RecordState recordState = recordStateUnderLock(run, recordWritten, disruption -> false);
-        List<GateView> gates = stopGates(
-                run.request(),
-                seen,
-                lockState,
-                recordState,
-                Optional.of(run.node().member()));
-        return recordWritten ? gates : withNextStart(run.request(), gates);
+        List<GateView> gates = evaluate(
+                run.request(), observation, lockState, recordState, run.node().member());
+        return recordWritten ? gates : appendNextStartGate(run.request(), gates);
     }
 
-    private List<GateView> stopGates(
+    private List<GateView> evaluateWithoutLock(OperationRequest request) {
+        HealthObservation observation = observer.observe();
+        LockState lockState = lockState(observation.cluster());
+        RecordState recordState = recordState(observation.cluster(), disruption -> false);
+        return evaluate(request, observation, lockState, recordState, null);
+    }
+
+    private List<GateView> evaluate(
             OperationRequest request,
-            HealthObservation seen,
+            HealthObservation observation,
             LockState lockState,
             RecordState recordState,
-            Optional<MemberId> expected) {
+            @Nullable MemberId expectedMember) {
         List<GateView> gates = new ArrayList<>(Gate.check(
                 StopGates.GATES,
                 new StopGates.StopContext(
-                        seen,
+                        observation,
                         lockState,
                         recordState,
-                        deps.configured().get(),
-                        expected,
+                        localEtcd.configuredMember(),
+                        Optional.ofNullable(expectedMember),
                         request.allowOutage(),
-                        deps.unit().manualCommands()),
+                        localEtcd.unit().manualCommands()),
                 overrides(request)));
-        if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
-            gates.add(PeerTlsGate.check(seen.cluster(), deps.unit().name()));
+        if (isFollowedByStart(request)) {
+            gates.add(PeerTlsGate.check(observation.cluster(), localEtcd.unit().name()));
         }
-        extraGates.forEach(gate -> gates.add(gate.check(seen.cluster(), overrides(request))));
+        extraGates.forEach(gate -> gates.add(gate.check(observation.cluster(), overrides(request))));
         return gates;
     }
 
-    // ---- the lock and the disruption record ----
+    private List<GateView> appendNextStartGate(OperationRequest request, List<GateView> otherGates) {
+        List<GateView> gates = new ArrayList<>(otherGates);
+        if (isFollowedByStart(request)) {
+            gates.add(NextStartGate.checkRestart(localEtcd.runPreflight()));
+        }
+        return gates;
+    }
+
+    private static boolean isFollowedByStart(OperationRequest request) {
+        return request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK;
+    }
 
     /** Returns the state of the restart lock for a caller that does not hold it. */
     public LockState lockState(ClusterView cluster) {
-        return cluster.servingVoters().isEmpty() ? new LockState.Unknown(NO_QUORUM) : lockFromOutside();
+        return cluster.servingVoters().isEmpty() ? new LockState.Unknown(NO_QUORUM) : readLockState();
     }
 
     /** Returns the state of the restart lock for its holder. */
     public LockState heldLockState(RestartLock.Claim claim) {
         return new LockState.Held(
-                claim.remainingValidity(), deps.lock().leaseTtl().dividedBy(LOCK_NEEDED_PART));
+                claim.remainingValidity(), coordination.lock().leaseTtl().dividedBy(MIN_LOCK_VALIDITY_DIVISOR));
     }
 
     /**
@@ -201,7 +172,7 @@ public final class GateCheck implements OperationGates {
      * @param reusable matches a record that does not block the caller
      */
     public RecordState recordState(ClusterView cluster, Predicate<Disruption> reusable) {
-        return cluster.servingVoters().isEmpty() ? new RecordState.Unknown(NO_QUORUM) : record(reusable);
+        return cluster.servingVoters().isEmpty() ? new RecordState.Unknown(NO_QUORUM) : readRecordState(reusable);
     }
 
     /**
@@ -210,37 +181,36 @@ public final class GateCheck implements OperationGates {
      * @param reusable matches a record of another operation that does not block this one
      */
     public RecordState recordStateUnderLock(OperationRun run, boolean recordWritten, Predicate<Disruption> reusable) {
-        RecordState state = record(disruption -> disruption.operation().equals(run.id()) || reusable.test(disruption));
+        RecordState state =
+                readRecordState(disruption -> disruption.operation().equals(run.id()) || reusable.test(disruption));
         return recordWritten ? state.expectWrittenBy(run.id()) : state;
     }
 
-    private LockState lockFromOutside() {
+    private LockState readLockState() {
+        RestartLock lock = coordination.lock();
         try {
-            return deps.lock()
-                    .queue()
+            return lock.queue()
                     .holder()
-                    .<LockState>map(
-                            holder -> new LockState.HeldByOther(deps.lock().describe(holder)))
+                    .<LockState>map(holder -> new LockState.HeldByOther(lock.describe(holder)))
                     .orElseGet(LockState.Free::new);
         } catch (CoordinationException e) {
             return new LockState.Unknown(e.getMessage());
         }
     }
 
-    /**
-     * Reads the disruption record.
-     *
-     * @param own recognizes a record that does not block the operation
-     */
-    private RecordState record(Predicate<Disruption> own) {
+    private RecordState readRecordState(Predicate<Disruption> owned) {
         try {
-            Optional<Disruption> standing = deps.record().read().map(DisruptionRecord.StoredDisruption::disruption);
-            if (standing.isEmpty()) {
+            Disruption disruption = coordination
+                    .record()
+                    .read()
+                    .map(StoredDisruption::disruption)
+                    .orElse(null);
+            if (disruption == null) {
                 return new RecordState.None();
             }
-            return own.test(standing.get())
-                    ? new RecordState.Owned(standing.get().operation())
-                    : new RecordState.OwnedByOther(standing.get().describe());
+            return owned.test(disruption)
+                    ? new RecordState.Owned(disruption.operation())
+                    : new RecordState.OwnedByOther(disruption.describe());
         } catch (CoordinationException e) {
             return new RecordState.Unknown(e.getMessage());
         }

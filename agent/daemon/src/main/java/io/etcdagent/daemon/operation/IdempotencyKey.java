@@ -1,31 +1,33 @@
 package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem.ConflictView;
 
 /**
- * Identifies repeated requests.
+ * Identifies the retries of a request.
  *
- * @param value chosen by the client, the same for each attempt
- * @param requestDigest a digest of the whole request, so that the key cannot be used for another one
+ * @param value the key chosen by the client, which is the same for every attempt
+ * @param requestDigest a digest of the whole request, to detect the reuse of a key for a different request
  */
 @Json
 public record IdempotencyKey(String value, String requestDigest) {
 
     /**
-     * Whether this is another attempt at an earlier request.
+     * Returns whether this request is a retry of a previous one.
      *
-     * @param what the earlier one became: "operation" or "rollout"
-     * @throws RequestRefusedException if the earlier request had this key, and asked for something else
+     * @param resourceType what the previous request created: "operation" or "rollout"
+     * @param resource the operation or rollout that the previous request created
+     * @throws RequestRefusedException if the previous request had the same key but different content
      */
-    public boolean isRetryOf(IdempotencyKey earlier, String what, ConflictView known) throws RequestRefusedException {
-        if (value.equals(earlier.value) && !requestDigest.equals(earlier.requestDigest)) {
-            throw new RequestRefusedException(
-                    RequestRefusedException.Reason.KEY_REUSED,
-                    "the key " + value + " belongs to " + what + " " + known.id()
-                            + ", which is a different request; use a new key for a new request; nothing was done",
-                    known);
+    public boolean isRetryOf(IdempotencyKey previous, String resourceType, ConflictView resource)
+            throws RequestRefusedException {
+        if (value.equals(previous.value) && !requestDigest.equals(previous.requestDigest)) {
+            Notice notice = Notice.of("Idempotency key " + value + " was already used for a different request ("
+                            + resourceType + " " + resource.id() + ").")
+                    .withDetail("Use a new key for each new request.");
+            throw new RequestRefusedException(RequestRefusedException.Reason.KEY_REUSED, notice, resource);
         }
-        return equals(earlier);
+        return equals(previous);
     }
 }

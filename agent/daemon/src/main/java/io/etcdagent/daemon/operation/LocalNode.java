@@ -9,28 +9,29 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import java.util.Optional;
 
-/** This node: its member, in its cluster, on its host. */
+/** The identity of this node: its cluster, its member and its host. */
 public record LocalNode(ClusterId cluster, MemberId member, String memberName, String host) {
 
     /**
-     * This node, once its member has answered. If the agent's endpoint is wrong, another member answers there, and
-     * etcd's settings show which one is this node's. Otherwise this agent would take the disruption record of that
-     * other member for its own, and remove it.
+     * Identifies this node once its member has responded. If the agent's endpoint points at another member, etcd's
+     * configuration takes precedence. Otherwise the agent would mistake that member's disruption record for its own and
+     * remove it.
      */
     public static Optional<LocalNode> fromRespondingMember(
             Optional<ConfiguredMember> configured, ClusterView cluster, String host) {
-        Optional<ConfiguredMember> elsewhere =
-                configured.filter(member -> member.findMismatchedEntry(cluster).isPresent());
-        Optional<Member> own = elsewhere.isPresent()
-                ? cluster.members().flatMap(list -> elsewhere.get().findIn(list).entry())
+        boolean endpointMismatch = configured.isPresent()
+                && configured.get().findMismatchedEntry(cluster).isPresent();
+        Optional<Member> localMember = endpointMismatch
+                ? cluster.members()
+                        .flatMap(list -> configured.get().findIn(list).entry())
                 : cluster.localMember();
-        return own.map(
+        return localMember.map(
                 member -> new LocalNode(cluster.members().orElseThrow().clusterId(), member.id(), member.name(), host));
     }
 
     /**
-     * This node according to etcd's settings and to what the agent remembers: its member may be dead, or removed from
-     * the member list. Empty if that is not known.
+     * Identifies this node from etcd's configuration and the agent's saved state, even if its member is down or has been
+     * removed from the cluster.
      */
     public static Optional<LocalNode> fromConfiguration(
             Optional<ConfiguredMember> configured, ClusterView cluster, String host) {
@@ -42,7 +43,7 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
                         host));
     }
 
-    /** The ID of the configured member, or the ID that it had before it was removed from the member list. */
+    /** Returns the ID of the configured member, or its last known ID if it has been removed from the cluster. */
     public static Optional<MemberId> memberId(Optional<ConfiguredMember> configured, ClusterView cluster) {
         return configured.flatMap(member -> cluster.members().flatMap(list -> memberId(member, list)));
     }
@@ -59,12 +60,9 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
         return memberName + " (" + member.hex() + ")";
     }
 
-    /**
-     * Adds this host to the name of a requester, because the whole cluster sees it, and a user ID alone means little on
-     * another host.
-     */
-    public String qualifyRequester(String by) {
-        return by + " on " + host;
+    /** Appends this host to the name of a requester, because a user ID alone is ambiguous across the cluster. */
+    public String qualifyRequester(String requester) {
+        return requester + " on " + host;
     }
 
     public boolean owns(Disruption disruption) {

@@ -6,28 +6,28 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.util.List;
 
-/** An operation on this node's member. It runs from beginning to end on the thread of {@link Operations}. */
+/** An operation on the local member. It runs entirely on the worker thread of {@link Operations}. */
 public abstract class Operation {
 
     protected final OperationRun run;
-    protected final Dependencies deps;
 
     protected Operation(OperationRun run) {
         this.run = run;
-        this.deps = run.deps();
     }
 
-    /** Carries out the whole procedure. When it returns, the operation no longer holds the restart lock. */
+    /** Runs the whole procedure. The restart lock has been released when this method returns. */
     protected abstract OperationResult run() throws InterruptedException;
 
-    /** Checks the gates that the operation would have to pass, and changes nothing. */
-    protected OperationResult dryRun() {
-        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
-        return dryRunResult(deps.gates().dryRun(run.request()));
+    /** Evaluates the gates of the operation without changing anything. */
+    protected abstract OperationResult dryRun();
+
+    protected final OperationResult dryRun(OperationGates gates) {
+        enterDryRun();
+        return dryRunResult(gates.dryRun(run.request()));
     }
 
     /**
-     * Acknowledges the problem that the operation is waiting on, so that it can continue. May be called from any thread.
+     * Acknowledges the problem that the operation is waiting on. May be called from any thread.
      *
      * @return false if the operation is not waiting for an acknowledgement
      */
@@ -35,13 +35,16 @@ public abstract class Operation {
         return false;
     }
 
-    /** The result of a dry run, with all gates, including the open ones. */
+    protected final void enterDryRun() {
+        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
+    }
+
+    /** Returns the result of a dry run, which lists all gates, including those that pass. */
     protected final OperationResult dryRunResult(List<GateView> gates) {
-        List<GateView> closed = Gate.failed(gates);
-        return closed.isEmpty()
-                ? OperationResult.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone())
-                        .withGates(gates)
-                : OperationResult.of(OperationState.REFUSED, "dry run: blocked by " + Gate.summary(closed))
-                        .withGates(gates);
+        String noChange = run.request().kind().noChangeMessage();
+        OperationResult result = Gate.failed(gates).isEmpty()
+                ? OperationResult.of(OperationState.SUCCEEDED, "Dry run: all gates pass. " + noChange)
+                : OperationResult.of(OperationState.REFUSED, "Dry run: the operation would be refused. " + noChange);
+        return result.withGates(gates);
     }
 }

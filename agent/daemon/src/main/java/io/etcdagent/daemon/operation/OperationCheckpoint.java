@@ -11,22 +11,26 @@ import io.etcdagent.protocol.Phase;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The one entry of the journal: the running operation, or the last one.
+ * The durable state of the running or latest operation: everything a restarted agent needs to complete it.
  *
- * @param phase the phase that the operation was about to begin
- * @param previousInvocationId the run of etcd that is to be stopped; null if there is none
- * @param bootId the boot of this host in which it began; null if that is not known
+ * <p>Changing the state, phase, invocation ID or replacement plan drops {@code previous}. {@link OperationRun} attaches
+ * it again to each checkpoint that it writes before the point of no return.
+ *
+ * @param phase the phase that the operation was about to start
+ * @param previousInvocationId the invocation of etcd that is to be stopped, if any
+ * @param bootId the boot during which the operation started, if known
  * @param overrides the soft gates that the request overrides
- * @param between the operator's step that is run while etcd is down
+ * @param hook the hook to run while etcd is down
  * @param replacement the plan of a recovery that is past its point of no return
- * @param previous an unfinished operation on this member, from before this one. It continues if this one ends without
- *     having changed anything. Only a recovery or a rebuild begins beside an unfinished operation
- * @param baseline null until it is known
- * @param holdDownReason why etcd was not started after the stop, and stays down until an operator starts it; null normally
- * @param mismatch whether crash recovery found other members or older data than in the baseline
+ * @param previous an unfinished operation that is restored if this one has no effect; only a recovery or a rebuild can
+ *     start while another operation is unfinished
+ * @param baseline the state before the stop, once it is recorded
+ * @param holdDownReason why etcd was not started after the stop and stays down until an operator starts it
+ * @param mismatch whether crash recovery found different members or older data than in the baseline
  */
 @Json
 public record OperationCheckpoint(
@@ -40,7 +44,7 @@ public record OperationCheckpoint(
         @Nullable String bootId,
         long settleMillis,
         List<String> overrides,
-        @Nullable String between,
+        @Nullable String hook,
         String reason,
         String requestedBy,
         String startedAt,
@@ -51,11 +55,11 @@ public record OperationCheckpoint(
         boolean mismatch) {
 
     /**
-     * The state before the stop, which an undo restores and a verification compares with.
+     * The state before the stop, which an undo restores and the verification compares against.
      *
      * @param unitDown whether etcd was neither running nor about to be restarted by systemd
-     * @param members the IDs of all members; empty if they were not known
-     * @param commitIndex the highest commit index that a member reported; 0 if none did
+     * @param members the IDs of all members, or empty if they were unknown
+     * @param commitIndex the highest commit index that any member reported, or 0
      */
     @Json
     public record Baseline(boolean unitDown, List<String> members, long commitIndex) {
@@ -67,21 +71,21 @@ public record OperationCheckpoint(
         }
 
         Baseline withCluster(ClusterView cluster) {
-            List<String> ids = cluster.members().stream()
+            List<String> memberIds = cluster.members().stream()
                     .flatMap(list -> list.members().stream())
                     .map(member -> member.id().hex())
                     .toList();
-            return new Baseline(unitDown, ids, Math.max(commitIndex, cluster.maxCommitIndex()));
+            return new Baseline(unitDown, memberIds, Math.max(commitIndex, cluster.maxCommitIndex()));
         }
     }
 
-    /** The entry of an operation that is about to begin. */
+    /** Returns the checkpoint of a newly accepted operation. */
     static OperationCheckpoint of(
             String operationId,
             OperationRequest request,
             String requestedBy,
             LocalNode node,
-            Optional<String> bootId,
+            @Nullable String bootId,
             String startedAt) {
         return new OperationCheckpoint(
                 operationId,
@@ -90,165 +94,172 @@ public record OperationCheckpoint(
                 Phase.QUEUE,
                 node.cluster().hex(),
                 node.member().hex(),
-                null,
-                bootId.orElse(null),
+                /* previousInvocationId= */ null,
+                bootId,
                 OperationRequest.settleTime(request.settleSeconds()).toMillis(),
                 Objects.requireNonNullElse(request.overrides(), List.of()),
                 request.hook(),
                 Objects.requireNonNullElse(request.reason(), "").strip(),
                 requestedBy,
                 startedAt,
-                null,
-                null,
-                null,
-                null,
-                false);
+                /* replacement= */ null,
+                /* previous= */ null,
+                /* baseline= */ null,
+                /* holdDownReason= */ null,
+                /* mismatch= */ false);
     }
 
-    OperationCheckpoint withPhase(Phase next) {
-        return with(state, next, previousInvocationId, replacement, null);
+    OperationCheckpoint withPhase(Phase newPhase) {
+        return withPrevious(null).copy(builder -> builder.phase = newPhase);
     }
 
-    OperationCheckpoint withPreviousInvocationId(Optional<String> invocation) {
-        return with(state, phase, invocation.orElse(null), replacement, null);
+    OperationCheckpoint withState(OperationState newState) {
+        return withPrevious(null).copy(builder -> builder.state = newState);
+    }
+
+    OperationCheckpoint withPreviousInvocationId(@Nullable String invocationId) {
+        return withPrevious(null).copy(builder -> builder.previousInvocationId = invocationId);
+    }
+
+    public OperationCheckpoint withReplacement(ReplacementPlan plan) {
+        return withPrevious(null).copy(builder -> builder.replacement = plan);
+    }
+
+    OperationCheckpoint withPrevious(@Nullable OperationCheckpoint unfinished) {
+        return copy(builder -> builder.previous = unfinished);
     }
 
     OperationCheckpoint withBaseline(Baseline newBaseline) {
-        return with(newBaseline, holdDownReason, mismatch);
+        return copy(builder -> builder.baseline = newBaseline);
+    }
+
+    OperationCheckpoint withHoldDownReason(@Nullable String newReason) {
+        return copy(builder -> builder.holdDownReason = newReason);
+    }
+
+    OperationCheckpoint withMismatch() {
+        return copy(builder -> builder.mismatch = true);
+    }
+
+    /** Returns the checkpoint to write if this operation ends without any effect. */
+    public OperationCheckpoint afterUndo(OperationState finalState) {
+        return previous == null ? withState(finalState) : previous;
     }
 
     Baseline baselineOrNone() {
         return Objects.requireNonNullElse(baseline, Baseline.NONE);
     }
 
-    /** @param cause why etcd must stay down; null once it may be started again */
-    OperationCheckpoint withHoldDownReason(@Nullable String cause) {
-        return with(baseline, cause, mismatch);
-    }
-
-    OperationCheckpoint withMismatch() {
-        return with(baseline, holdDownReason, true);
-    }
-
-    public OperationCheckpoint withReplacement(ReplacementPlan plan) {
-        return with(state, phase, previousInvocationId, plan, null);
-    }
-
-    OperationCheckpoint withState(OperationState end) {
-        return with(end, phase, previousInvocationId, replacement, null);
-    }
-
-    OperationCheckpoint withPrevious(Optional<OperationCheckpoint> unfinished) {
-        return with(state, phase, previousInvocationId, replacement, unfinished.orElse(null));
-    }
-
-    /** The entry to write if this operation ends without having changed anything. */
-    public OperationCheckpoint afterUndo(OperationState end) {
-        return previous == null ? withState(end) : previous;
-    }
-
-    /** Whether the member did not come back as the operation intended, which must stop a rollout. */
+    /** Returns whether the member was held down or came back with a mismatch. Either must pause a rollout. */
     public boolean hasFailedVerification() {
         return mismatch || holdDownReason != null;
     }
 
     boolean isReboot() {
-        return OperationRequest.isRebootHook(between) || kind == OperationKind.REBOOT_LOCK;
+        return OperationRequest.isRebootHook(hook) || kind == OperationKind.REBOOT_LOCK;
     }
 
     boolean isRunning() {
         return state == OperationState.RUNNING;
     }
 
-    /** Whether this operation may have stopped etcd. */
+    /** Returns whether the unit is still in the invocation that this operation was going to stop. */
+    boolean isPreviousInvocation(UnitState unit) {
+        return Objects.equals(unit.invocationId().orElse(null), previousInvocationId);
+    }
+
+    /** Returns whether the operation is unfinished and may have stopped etcd. */
     public boolean mayHaveStoppedEtcd() {
         return isRunning() && PhaseRules.mayHaveStoppedEtcd(kind, phase);
     }
 
-    /** The unfinished operation that the next entry must keep: this one, or the earlier one. */
+    /** Returns the unfinished operation that the next checkpoint must preserve: this one or the previous one. */
     public Optional<OperationCheckpoint> findUnfinished() {
         return mayHaveStoppedEtcd() ? Optional.of(this) : Optional.ofNullable(previous);
     }
 
-    /** Whether it is starting etcd, or has started it. */
     public boolean hasReachedStart() {
         return PhaseRules.hasReachedStart(kind, phase);
     }
 
-    /** Whether it is an explicit stop or a reboot lock that may have been carried out, and so lasts until a start. */
+    /** Returns whether this is a stop or a reboot lock that may be in effect, so that only a start ends it. */
     boolean needsExplicitStart() {
         return isRunning() && PhaseRules.needsExplicitStart(kind, phase);
     }
 
     /**
-     * Whether etcd must stay down: after an explicit stop, or because its start would do harm. A recovery that has changed
-     * nothing yet does not end that.
+     * Returns whether etcd must stay down, after an explicit stop or because starting it is unsafe. An uncommitted
+     * replacement inherits this from the previous operation.
      */
     boolean keepsMemberDown() {
-        return isUncommittedReplacement()
-                ? previous != null && previous.keepsMemberDown()
-                : (needsExplicitStart() && kind == OperationKind.STOP) || (isRunning() && holdDownReason != null);
+        if (isUncommittedReplacement()) {
+            return previous != null && previous.keepsMemberDown();
+        }
+        return (needsExplicitStart() && kind == OperationKind.STOP) || (isRunning() && holdDownReason != null);
     }
 
-    /** Whether a recovery or a rebuild is past its point of no return. */
+    /** Returns whether this is a running recovery or rebuild that is past its point of no return. */
     public boolean isCommittedReplacement() {
         return isRunning() && PhaseRules.isCommittedReplacement(kind, phase);
     }
 
-    /** Whether the agent died during a recovery or a rebuild that had not changed anything yet. */
+    /** Returns whether this is a running recovery or rebuild that can still be undone. */
     boolean isUncommittedReplacement() {
         return isRunning() && kind.createsNewMember() && !isCommittedReplacement();
     }
 
-    private OperationCheckpoint with(
-            OperationState newState,
-            Phase newPhase,
-            @Nullable String newInvocation,
-            @Nullable ReplacementPlan newReplacement,
-            @Nullable OperationCheckpoint newEarlier) {
-        return new OperationCheckpoint(
-                operationId,
-                kind,
-                newState,
-                newPhase,
-                clusterId,
-                memberId,
-                newInvocation,
-                bootId,
-                settleMillis,
-                overrides,
-                between,
-                reason,
-                requestedBy,
-                startedAt,
-                newReplacement,
-                newEarlier,
-                baseline,
-                holdDownReason,
-                mismatch);
+    private OperationCheckpoint copy(Consumer<Builder> change) {
+        Builder builder = new Builder(this);
+        change.accept(builder);
+        return builder.build();
     }
 
-    private OperationCheckpoint with(
-            @Nullable Baseline newBaseline, @Nullable String newHeldDown, boolean newMismatch) {
-        return new OperationCheckpoint(
-                operationId,
-                kind,
-                state,
-                phase,
-                clusterId,
-                memberId,
-                previousInvocationId,
-                bootId,
-                settleMillis,
-                overrides,
-                between,
-                reason,
-                requestedBy,
-                startedAt,
-                replacement,
-                previous,
-                newBaseline,
-                newHeldDown,
-                newMismatch);
+    /** Holds the components that change during an operation. */
+    private static final class Builder {
+
+        private final OperationCheckpoint source;
+        private OperationState state;
+        private Phase phase;
+        private @Nullable String previousInvocationId;
+        private @Nullable ReplacementPlan replacement;
+        private @Nullable OperationCheckpoint previous;
+        private @Nullable Baseline baseline;
+        private @Nullable String holdDownReason;
+        private boolean mismatch;
+
+        Builder(OperationCheckpoint source) {
+            this.source = source;
+            this.state = source.state;
+            this.phase = source.phase;
+            this.previousInvocationId = source.previousInvocationId;
+            this.replacement = source.replacement;
+            this.previous = source.previous;
+            this.baseline = source.baseline;
+            this.holdDownReason = source.holdDownReason;
+            this.mismatch = source.mismatch;
+        }
+
+        OperationCheckpoint build() {
+            return new OperationCheckpoint(
+                    source.operationId,
+                    source.kind,
+                    state,
+                    phase,
+                    source.clusterId,
+                    source.memberId,
+                    previousInvocationId,
+                    source.bootId,
+                    source.settleMillis,
+                    source.overrides,
+                    source.hook,
+                    source.reason,
+                    source.requestedBy,
+                    source.startedAt,
+                    replacement,
+                    previous,
+                    baseline,
+                    holdDownReason,
+                    mismatch);
+        }
     }
 }

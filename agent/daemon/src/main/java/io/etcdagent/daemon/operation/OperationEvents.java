@@ -20,54 +20,58 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
-/** The events of one operation, its newest state, and its followers. Thread-safe. */
+/** The events, current state and subscribers of one operation. Thread-safe. */
 public final class OperationEvents implements MemberStart.ProgressListener {
 
     private static final Logger log = LoggerFactory.getLogger(OperationEvents.class);
 
-    /** The request was audited when it was answered. How the operation ended, perhaps hours later, is audited here. */
-    private static final Logger audit = LoggerFactory.getLogger("audit");
+    /** The HTTP layer audits the request. The outcome, which can follow hours later, is audited here. */
+    private static final Logger auditLog = LoggerFactory.getLogger("audit");
 
-    /** How many events are kept; a new follower gets all of them at once. */
+    /** How many events are retained and replayed to new subscribers. */
     static final int MAX_EVENTS = 200;
 
-    private static final Duration SAME_GATES_AGAIN = Duration.ofSeconds(2);
+    private static final Duration WAITING_REPORT_INTERVAL = Duration.ofSeconds(2);
 
     private final Time time;
-    private final Heartbeat pulse;
-    private final long begunAt;
+    private final Heartbeat heartbeat;
+    private final long startNanos;
 
-    /** How long the operation had taken before this process of the agent continued it. */
-    private final long elapsedBefore;
+    /** The time that the operation had taken in previous agent processes. */
+    private final long previousElapsedMillis;
 
     private final CopyOnWriteArrayList<Consumer<OperationEvent>> listeners = new CopyOnWriteArrayList<>();
 
-    /** Written under the lock of "this", and read without it. */
+    /** Written while holding the lock on "this", and read without it. */
     private volatile OperationView view;
 
     // Guarded by "this".
     private final Deque<OperationEvent> events = new ArrayDeque<>();
+    private List<String> awaitedGates = List.of();
+    private Deadline nextWaitingReport;
     private boolean skipped;
-    private String waitedFor = "";
-    private Deadline sayAgain;
 
-    /** @param pulse the pulse of the thread that carries out the operation */
-    OperationEvents(OperationCheckpoint entry, String memberName, Heartbeat pulse, Time time) {
+    /**
+     * Publishes the first event of a new operation.
+     *
+     * @param heartbeat the heartbeat of the thread that runs the operation
+     */
+    OperationEvents(OperationCheckpoint checkpoint, String memberName, Heartbeat heartbeat, Time time) {
         this.time = time;
-        this.pulse = pulse;
-        this.begunAt = time.nanos();
-        this.elapsedBefore = 0;
-        this.sayAgain = time.after(Duration.ZERO);
+        this.heartbeat = heartbeat;
+        this.startNanos = time.nanos();
+        this.previousElapsedMillis = 0;
+        this.nextWaitingReport = time.after(Duration.ZERO);
         this.view = new OperationView(
-                entry.operationId(),
-                entry.kind(),
-                entry.memberId(),
+                checkpoint.operationId(),
+                checkpoint.kind(),
+                checkpoint.memberId(),
                 memberName,
                 OperationState.RUNNING,
                 Phase.QUEUE,
                 "accepted",
-                entry.requestedBy(),
-                entry.reason(),
+                checkpoint.requestedBy(),
+                checkpoint.reason(),
                 time.timestamp(),
                 null,
                 List.of(),
@@ -76,20 +80,20 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         publish();
     }
 
-    /** Continues the events that an earlier process of this agent saved, with their numbering. */
-    OperationEvents(List<OperationEvent> earlier, Heartbeat pulse, Time time) {
+    /** Continues the event sequence that a previous agent process saved. */
+    OperationEvents(List<OperationEvent> savedEvents, Heartbeat heartbeat, Time time) {
         this.time = time;
-        this.pulse = pulse;
-        this.begunAt = time.nanos();
-        this.sayAgain = time.after(Duration.ZERO);
-        this.events.addAll(earlier);
-        this.elapsedBefore = events.getLast().elapsedMillis();
+        this.heartbeat = heartbeat;
+        this.startNanos = time.nanos();
+        this.nextWaitingReport = time.after(Duration.ZERO);
+        this.events.addAll(savedEvents);
+        this.previousElapsedMillis = events.getLast().elapsedMillis();
         this.view = events.getLast().operation();
     }
 
-    /** Writes an audit entry for the outcome of something that ended after its request was answered. */
-    public static void audit(String who, String what, String outcome) {
-        audit.info("{} {} -> {}", who, what, outcome);
+    /** Audits the outcome of an asynchronous request. */
+    public static void audit(String requestedBy, String action, String outcome) {
+        auditLog.info("{} {} -> {}", requestedBy, action, outcome);
     }
 
     public OperationView view() {
@@ -100,7 +104,12 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         return view().state() == OperationState.RUNNING;
     }
 
-    /** The events that are kept, oldest first. */
+    /** Returns whether the operation succeeded because it had nothing to do. Not restored after an agent restart. */
+    public synchronized boolean isSkipped() {
+        return skipped;
+    }
+
+    /** Returns the retained events, oldest first. */
     public synchronized List<OperationEvent> retainedEvents() {
         return List.copyOf(events);
     }
@@ -109,133 +118,130 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         return events.getLast().sequence();
     }
 
-    /** Gives the listener every event that is kept, then each new one. */
+    /** Like {@link #subscribe(long, Consumer)}, replaying all retained events. */
     public Runnable subscribe(Consumer<OperationEvent> listener) {
         return subscribe(0, listener);
     }
 
     /**
-     * Gives the listener every event so far, then each new one. It must return soon and not throw.
+     * Replays the retained events to the listener, and then delivers each new one. The listener must not block or throw.
      *
-     * @param after the number of the last event that the listener has already
-     * @return removes the listener
+     * @param afterSequence the sequence number of the last event that the listener already has
+     * @return an action that unsubscribes the listener
      */
-    public synchronized Runnable subscribe(long after, Consumer<OperationEvent> listener) {
-        events.stream().filter(event -> event.sequence() > after).forEach(listener);
+    public synchronized Runnable subscribe(long afterSequence, Consumer<OperationEvent> listener) {
+        events.stream().filter(event -> event.sequence() > afterSequence).forEach(listener);
         listeners.add(listener);
         return () -> listeners.remove(listener);
     }
 
-    /** Gives a sign of life without an event. */
+    /** Records a heartbeat without publishing an event. */
     public void recordHeartbeat() {
-        pulse.recordProgress();
+        heartbeat.recordProgress();
     }
 
     public void enterPhase(Phase phase, String message) {
-        progress(phase, message, List.of());
+        updateProgress(phase, message, List.of());
     }
 
     @Override
     public synchronized void reportProgress(String message) {
-        progress(view.phase(), message, List.of());
+        updateProgress(view.phase(), message, List.of());
     }
 
-    /** Publishes an event at once if different gates are closed than before, otherwise every few seconds. */
+    /** Publishes an event immediately if the set of failing gates has changed, and otherwise every few seconds. */
     @Override
-    public synchronized void reportWaiting(List<GateView> closed) {
-        pulse.recordProgress();
-        String names = Gate.joinNames(closed);
-        if (!names.equals(waitedFor) || sayAgain.isExpired()) {
-            waitedFor = names;
-            sayAgain = time.after(SAME_GATES_AGAIN);
-            // The time left to settle changes at every look, which is not worth an event.
-            String words = Gate.isOnly(GateId.SETTLED, closed)
-                    ? "all other start gates are open; waiting for them to stay open"
-                    : "waiting for " + Gate.summary(closed);
-            progress(view.phase(), words, closed);
+    public synchronized void reportWaiting(List<GateView> failedGates) {
+        heartbeat.recordProgress();
+        List<String> gateNames = failedGates.stream().map(GateView::name).toList();
+        if (!gateNames.equals(awaitedGates) || nextWaitingReport.isExpired()) {
+            awaitedGates = gateNames;
+            nextWaitingReport = time.after(WAITING_REPORT_INTERVAL);
+            // The message omits the remaining settle time, which would cause a new event each time.
+            String message = Gate.isOnly(GateId.SETTLED, failedGates)
+                    ? "all other start gates pass; waiting for the member to settle"
+                    : "waiting for " + Gate.summary(failedGates);
+            updateProgress(view.phase(), message, failedGates);
         }
-    }
-
-    /** Returns whether the operation succeeded because it had nothing to do. Not restored after an agent restart. */
-    public synchronized boolean isSkipped() {
-        return skipped;
     }
 
     synchronized void complete(OperationResult result) {
         skipped = result.skipped();
-        change(view.phase(), result);
+        update(view.phase(), result);
     }
 
-    private void progress(Phase phase, String message, List<GateView> gates) {
-        change(phase, OperationResult.of(OperationState.RUNNING, message).withGates(gates));
+    private void updateProgress(Phase phase, String message, List<GateView> gates) {
+        update(phase, OperationResult.of(OperationState.RUNNING, message).withGates(gates));
     }
 
-    private synchronized void change(Phase phase, OperationResult status) {
-        OperationState state = status.state();
+    private synchronized void update(Phase phase, OperationResult status) {
         String message = status.message();
-        if (state == view.state() && phase == view.phase() && message.equals(view.message())) {
+        if (status.state() == view.state() && phase == view.phase() && message.equals(view.message())) {
             return;
         }
+        boolean running = status.state() == OperationState.RUNNING;
         view = new OperationView(
                 view.id(),
                 view.kind(),
                 view.memberId(),
                 view.memberName(),
-                state,
+                status.state(),
                 phase,
                 message,
                 view.requestedBy(),
                 view.reason(),
                 view.startedAt(),
-                state == OperationState.RUNNING ? null : time.timestamp(),
+                running ? null : time.timestamp(),
                 status.gates(),
                 status.space(),
-                state == OperationState.RUNNING ? null : status.notice());
+                running ? null : status.notice());
         publish();
     }
 
     private void publish() {
-        pulse.recordProgress();
-        boolean over = view.state() != OperationState.RUNNING;
-        List<GateView> failedGates = Gate.failed(view.gates());
-        String message = over && !failedGates.isEmpty()
-                ? view.message() + " Failed gates: " + Gate.summary(failedGates)
-                : view.message();
-        String member = view.memberName() + " (" + view.memberId() + ")";
-        // A search for warnings in the journal must find every operation that failed.
-        log.atLevel(view.state() == OperationState.FAILED ? Level.WARN : Level.INFO)
-                .log(
-                        "{} {} of {}, {}: {}",
-                        view.kind().wireName(),
-                        view.id(),
-                        member,
-                        over ? view.state().wireName() : view.phase().wireName(),
-                        message);
-        if (over) {
-            // Audited before the followers are notified: if the agent dies in between, it notifies them after its
-            // restart.
-            audit(
-                    view.requestedBy(),
-                    view.kind().wireName() + " " + view.id() + " of " + member,
-                    view.state().wireName() + " in phase " + view.phase().wireName() + ": " + message);
-        }
-        long elapsed = elapsedBefore + (time.nanos() - begunAt) / 1_000_000;
+        heartbeat.recordProgress();
+        // Logged and audited first: if the agent dies before it notifies the subscribers, it does so after its restart.
+        logState();
+        long elapsedMillis = previousElapsedMillis + (time.nanos() - startNanos) / 1_000_000;
         long sequence = events.isEmpty() ? 1 : latestSequence() + 1;
-        OperationEvent event = new OperationEvent(sequence, time.timestamp(), elapsed, view);
+        OperationEvent event = new OperationEvent(sequence, time.timestamp(), elapsedMillis, view);
         events.add(event);
         if (events.size() > MAX_EVENTS) {
             events.removeFirst();
         }
-        listeners.forEach(listener -> tell(listener, event));
+        listeners.forEach(listener -> deliver(listener, event));
     }
 
-    /** A faulty listener must not keep etcd from being started. */
-    private void tell(Consumer<OperationEvent> listener, OperationEvent event) {
+    private void logState() {
+        String subject =
+                view.kind().wireName() + " " + view.id() + " of " + view.memberName() + " (" + view.memberId() + ")";
+        if (isRunning()) {
+            log.info("{}, {}: {}", subject, view.phase().wireName(), view.message());
+            return;
+        }
+        List<GateView> failedGates = Gate.failed(view.gates());
+        String message = failedGates.isEmpty()
+                ? view.message()
+                : view.message() + " [failed gates: " + Gate.summary(failedGates) + "]";
+        // Failures are warnings, so that journalctl -p warning finds every failed operation.
+        log.atLevel(view.state() == OperationState.FAILED ? Level.WARN : Level.INFO)
+                .log("{}, {}: {}", subject, view.state().wireName(), message);
+        audit(
+                view.requestedBy(),
+                subject,
+                view.state().wireName() + " in phase " + view.phase().wireName() + ": " + message);
+    }
+
+    /** Drops a listener that throws, so that it cannot prevent the start of etcd. */
+    private void deliver(Consumer<OperationEvent> listener, OperationEvent event) {
         try {
             listener.accept(event);
         } catch (RuntimeException e) {
             listeners.remove(listener);
-            log.warn("a listener of operation {} is dropped", event.operation().id(), e);
+            log.warn(
+                    "Removed a failing listener of operation {}",
+                    event.operation().id(),
+                    e);
         }
     }
 }

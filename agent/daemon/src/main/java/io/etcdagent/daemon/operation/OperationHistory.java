@@ -6,6 +6,7 @@ import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
@@ -25,26 +26,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps this node's operations and their idempotency keys on disk, one file each, so that the agent still knows them
- * after a restart. This only serves to list them and to recognize repeated requests. What has to be finished is in the
- * {@link OperationStore}.
+ * Persists the operations of this node and their idempotency keys, one file per operation. The history is only used to
+ * list operations and to recognize retries after an agent restart. Crash recovery relies on the {@link OperationStore}.
  *
- * <p>A separate thread writes the events, so that neither an operation nor its followers wait for a disk that hangs. If
- * they cannot be written, that is only logged.
+ * <p>Events are written by a separate thread, so that a slow disk delays neither the operation nor its subscribers.
+ * Write failures are only logged.
  */
 public final class OperationHistory implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(OperationHistory.class);
 
     private static final String SUFFIX = ".json";
-    private static final Duration IDLE = Duration.ofHours(1);
-    private static final Duration LAST_WRITES_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration IDLE_TIMEOUT = Duration.ofHours(1);
+    private static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(2);
 
     /**
-     * What is kept of an operation.
+     * The content of a history file.
      *
-     * @param key the key of its request; null if there was none
-     * @param events the newest events, in order; never empty
+     * @param key the idempotency key of the request, if it had one
+     * @param events the latest events, oldest first; never empty
      */
     @Json
     public record SavedOperation(@Nullable IdempotencyKey key, List<OperationEvent> events) {}
@@ -52,39 +52,39 @@ public final class OperationHistory implements AutoCloseable {
     private final Path directory;
     private final Time time;
 
-    /** The pending change for each operation: saves its latest state, or removes it. */
-    private final Map<String, Runnable> changes = new ConcurrentHashMap<>();
+    /** The latest unwritten change by operation ID, which either saves or deletes the file. */
+    private final Map<String, Runnable> pendingChanges = new ConcurrentHashMap<>();
 
-    private final Time.Signal news;
-    private Optional<Time.Worker> writer = Optional.empty();
+    private final Time.Signal wakeUp;
+    private Time.@Nullable Worker writer;
     private volatile boolean closed;
-    private volatile boolean failing;
+    private volatile boolean lastWriteFailed;
 
-    /** @param directory an absolute path; created with the first operation */
+    /** Creates a history in the given absolute directory, which is created when the first operation is saved. */
     public OperationHistory(Path directory, Time time) {
         this.directory = directory;
         this.time = time;
-        this.news = time.signal();
+        this.wakeUp = time.signal();
     }
 
-    /** Starts the thread that writes the events. */
+    /** Starts the writer thread. */
     void start() {
-        writer = Optional.of(time.start("history", this::writeChanges));
+        writer = time.start("history", this::runWriter);
     }
 
-    /** The operations that can be read, newest first; the others are logged. */
+    /** Returns the saved operations, latest first. Unreadable files are logged and skipped. */
     List<SavedOperation> read() {
         if (!Files.isDirectory(directory)) {
             return List.of();
         }
         try (Stream<Path> files = Files.list(directory)) {
-            // An ID begins with the time at which it was made.
+            // Operation IDs start with a timestamp.
             return files.filter(file -> file.toString().endsWith(SUFFIX))
                     .sorted(Comparator.reverseOrder())
                     .flatMap(file -> read(file).stream())
                     .toList();
         } catch (IOException | UncheckedIOException e) {
-            log.warn("earlier operations of this node are not known: {} cannot be read: {}", directory, e.getMessage());
+            log.warn("Cannot read the operation history in {}: {}", directory, e.getMessage());
             return List.of();
         }
     }
@@ -93,88 +93,86 @@ public final class OperationHistory implements AutoCloseable {
         try {
             return Optional.of(VersionedJson.read(Files.readString(file), SavedOperation.class, file.toString()));
         } catch (IOException | CoordinationException e) {
-            log.warn("an earlier operation is skipped: {}: {}", file, e.getMessage());
+            log.warn("Skipping unreadable history file {}: {}", file, e.getMessage());
             return Optional.empty();
         }
     }
 
-    /**
-     * Saves an operation before it begins, and returns when it has reached the disk. Later events are saved in the
-     * background.
-     */
-    void add(OperationEvents events, Optional<IdempotencyKey> key) {
+    /** Saves a new operation synchronously, and its later events in the background. */
+    void add(OperationEvents events, @Nullable IdempotencyKey key) {
         write(events, key);
         saveFutureEvents(events, key);
     }
 
-    /** Saves the future events of an operation that is already saved. */
-    void saveFutureEvents(OperationEvents events, Optional<IdempotencyKey> key) {
-        String id = events.view().id();
-        events.subscribe(events.latestSequence(), event -> change(id, () -> write(events, key)));
+    /** Saves the future events of an operation that is already in the history. */
+    void saveFutureEvents(OperationEvents events, @Nullable IdempotencyKey key) {
+        String operationId = events.view().id();
+        events.subscribe(events.latestSequence(), event -> enqueue(operationId, () -> write(events, key)));
     }
 
-    void remove(String operation) {
-        change(operation, () -> {
+    void remove(String operationId) {
+        enqueue(operationId, () -> {
             try {
-                Files.deleteIfExists(file(operation));
+                Files.deleteIfExists(file(operationId));
             } catch (IOException e) {
-                log.info("an old operation is kept: {}", e.toString());
+                log.info("Cannot delete an old history file: {}", e.toString());
             }
         });
     }
 
-    private void change(String operation, Runnable change) {
-        changes.put(operation, change);
-        news.raise();
+    private void enqueue(String operationId, Runnable change) {
+        pendingChanges.put(operationId, change);
+        wakeUp.raise();
     }
 
-    private void writeChanges() {
+    private void runWriter() {
         try {
-            boolean last;
+            boolean finalPass;
             do {
-                news.await(IDLE);
-                last = closed;
-                for (String operation : List.copyOf(changes.keySet())) {
-                    // Removed from the list first, so that what changes meanwhile is saved the next time.
-                    Optional.ofNullable(changes.remove(operation)).ifPresent(Runnable::run);
+                wakeUp.await(IDLE_TIMEOUT);
+                finalPass = closed;
+                for (String operationId : List.copyOf(pendingChanges.keySet())) {
+                    // Removed before it runs, so that a concurrent change is written in the next pass.
+                    Runnable change = pendingChanges.remove(operationId);
+                    if (change != null) {
+                        change.run();
+                    }
                 }
-            } while (!last);
+            } while (!finalPass);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
 
-    private Path file(String operation) {
-        return directory.resolve(operation + SUFFIX);
+    private Path file(String operationId) {
+        return directory.resolve(operationId + SUFFIX);
     }
 
-    private void write(OperationEvents events, Optional<IdempotencyKey> key) {
+    private void write(OperationEvents events, @Nullable IdempotencyKey key) {
         Path file = file(events.view().id());
         try {
             Files.createDirectories(directory);
-            new AtomicFile(file)
-                    .write(VersionedJson.write(new SavedOperation(key.orElse(null), events.retainedEvents())));
-            failing = false;
+            new AtomicFile(file).write(VersionedJson.write(new SavedOperation(key, events.retainedEvents())));
+            lastWriteFailed = false;
         } catch (IOException e) {
-            if (!failing) {
+            if (!lastWriteFailed) {
                 log.warn(
-                        "an operation cannot be saved in {} ({}); after a restart this agent will not know it, and a"
-                                + " repeated request would start another one",
+                        "Cannot write {}: {}. After an agent restart, a retry of the request would start a new operation.",
                         file,
                         e.toString());
             }
-            failing = true;
+            lastWriteFailed = true;
         }
     }
 
-    /** Waits briefly until the last events are saved. */
+    /** Waits briefly for the pending changes to be written. */
     @Override
     public void close() {
         closed = true;
-        news.raise();
+        wakeUp.raise();
         try {
-            if (writer.isPresent() && !writer.get().join(LAST_WRITES_TIMEOUT)) {
-                log.warn("the newest events of operations were not saved in time in {}", directory);
+            if (writer != null && !writer.join(FLUSH_TIMEOUT)) {
+                log.warn("Timed out writing the latest operation events to {}", directory);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -182,48 +180,50 @@ public final class OperationHistory implements AutoCloseable {
     }
 
     /**
-     * The outcome of an operation that a restart of the agent interrupted, after the first pass of crash recovery.
+     * Derives the result of an operation that an agent restart interrupted, after a pass of crash recovery.
      *
-     * @param operation the state that was saved last, still running
-     * @return {@link OperationState#RUNNING} while it is not finished
+     * @param operation the last saved state of the operation
+     * @return a result in the state {@link OperationState#RUNNING} if crash recovery has not finished yet
      */
     static OperationResult resultAfterAgentRestart(
-            OperationView operation, Optional<OperationCheckpoint> entry, PendingWork pending) {
-        if (entry.filter(last -> last.operationId().equals(operation.id())).isEmpty()) {
+            OperationView operation, @Nullable OperationCheckpoint checkpoint, PendingWork pending) {
+        String name = operation.kind().displayName();
+        if (checkpoint == null || !checkpoint.operationId().equals(operation.id())) {
             return OperationResult.of(
                     OperationState.FAILED,
-                    "the agent was restarted, and the result could not be saved; see: journalctl -u etcd-agent | grep "
-                            + operation.id());
+                    Notice.of(name + " was interrupted by an agent restart, and its result is unknown.")
+                            .withNext("To read its log", "journalctl -u etcd-agent | grep " + operation.id()));
         }
-        OperationCheckpoint last = entry.get();
-        if (last.hasFailedVerification()) {
+        String label = operation.memberName() + " (" + operation.memberId() + ")";
+        if (checkpoint.hasFailedVerification()) {
             return OperationResult.of(
                     OperationState.FAILED,
-                    last.isRunning()
-                            ? pending.words()
-                            : "the member came back to other members or with older data than it left; run: etcd-agentctl diagnose");
+                    checkpoint.isRunning()
+                            ? pending.notice()
+                            : Notice.of(label + " came back with different peers or older data.")
+                                    .withNext(NextCommands.DIAGNOSE));
         }
-        if (last.isRunning()) {
-            return last.kind().needsExplicitStart() && pending instanceof PendingWork.Maintenance stopped
-                    ? OperationResult.of(OperationState.SUCCEEDED, stopped.words())
+        String interruption =
+                "The agent was restarted in phase " + checkpoint.phase().wireName();
+        if (checkpoint.isRunning()) {
+            return checkpoint.kind().needsExplicitStart() && pending instanceof PendingWork.Maintenance
+                    ? OperationResult.of(OperationState.SUCCEEDED, pending.notice())
                     : OperationResult.of(
                             OperationState.RUNNING,
-                            "the agent was restarted in phase " + last.phase().wireName()
-                                    + " and is finishing the operation; see: etcd-agentctl status");
+                            Notice.of(interruption + " and is finishing the operation.")
+                                    .withNext(NextCommands.STATUS));
         }
-        if (last.state() != OperationState.FAILED) {
+        if (checkpoint.state() != OperationState.FAILED) {
             return OperationResult.of(
-                    last.state(),
-                    last.isReboot() && last.state() == OperationState.SUCCEEDED
-                            ? "the host was rebooted, and " + operation.memberName() + " (" + operation.memberId()
-                                    + ") is healthy again"
-                            : "it ended before the agent was restarted");
+                    checkpoint.state(),
+                    checkpoint.isReboot() && checkpoint.state() == OperationState.SUCCEEDED
+                            ? "The host was rebooted, and " + label + " is healthy again."
+                            : name + " " + checkpoint.state().wireName() + " before the agent was restarted.");
         }
-        return OperationResult.of(
-                OperationState.FAILED,
-                "the agent was restarted in phase " + last.phase().wireName() + "; "
-                        + (PhaseRules.mayHaveAffectedEtcd(last.kind(), last.phase())
-                                ? "what was left to do is done"
-                                : operation.kind().nothingDone()));
+        Notice notice = PhaseRules.mayHaveAffectedEtcd(checkpoint.kind(), checkpoint.phase())
+                ? Notice.of(name + " was interrupted.").withDetail(interruption + " and has completed the cleanup.")
+                : Notice.of(OperationResult.abortSummary(operation.kind(), OperationState.FAILED))
+                        .withDetail(interruption);
+        return OperationResult.of(OperationState.FAILED, notice);
     }
 }

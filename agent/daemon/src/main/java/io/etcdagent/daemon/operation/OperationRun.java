@@ -4,12 +4,14 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.Notice;
@@ -25,29 +27,30 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One running operation. Its progress is kept in three places: in the journal on this disk, in the disruption record in
- * etcd if there is one, and in the events for its followers.
+ * The state of one running operation. Progress is recorded in three places: the checkpoint on the local disk, the
+ * disruption record in etcd (if there is one), and the events for subscribers.
  *
- * <p>Used only by the operations' thread, except for {@link #cancel}.
+ * <p>Confined to the worker thread of {@link Operations}, except for {@link #cancel}.
  */
 public final class OperationRun {
 
     private static final Logger log = LoggerFactory.getLogger(OperationRun.class);
 
-    private static final Duration BEAT_EVERY = Duration.ofSeconds(1);
+    private static final Duration HEARTBEAT_INTERVAL = Duration.ofSeconds(1);
 
-    /** An operation can be cancelled until it is committed. Neither can be taken back. */
+    /** An operation can be canceled until it is committed. Both transitions are final. */
     private enum Stage {
-        CANCELLABLE,
-        CANCELLED,
+        CANCELABLE,
+        CANCELED,
         COMMITTED
     }
 
-    /** A call that may take long and has its own deadline. */
+    /** A slow call that enforces its own timeout. */
     public interface BlockingCall<X extends Exception> {
         void run() throws X;
     }
@@ -59,36 +62,34 @@ public final class OperationRun {
 
     private final OperationRequest request;
     private final Duration gateTimeout;
-    private final Dependencies deps;
     private final OperationEvents events;
+    private final EtcdUnit unit;
+    private final DisruptionRecord disruptionRecord;
+    private final OperationStore store;
+    private final Time time;
     private final RescueTimerRenewal timerRenewal;
     private final AtomicReference<Stage> stage;
-    private final Time.Signal cancelled;
+    private final Time.Signal cancelSignal;
     private volatile Runnable cancelCallback = () -> {};
 
     private LocalNode node;
     private OperationCheckpoint checkpoint;
 
-    /** The unfinished earlier operation in the journal, if there is one; read when the first phase begins. */
-    private Optional<OperationCheckpoint> earlier = Optional.empty();
+    /** The unfinished previous operation, if any. Loaded when the first phase starts. */
+    private @Nullable OperationCheckpoint previous;
 
-    private boolean earlierKnown;
+    private boolean previousLoaded;
 
-    /**
-     * This operation's own record, or that of an earlier one on this member, which stays as it is until
-     * {@link #takeOverRecord}.
-     */
-    private Optional<DisruptionRecord.StoredDisruption> record = Optional.empty();
+    /** The record of this operation or, until {@link #takeOverRecord}, of a previous operation on this member. */
+    private @Nullable StoredDisruption record;
 
-    /** Whether this operation has tried to write a record of its own. */
-    private boolean recordTried;
+    private boolean recordWriteAttempted;
 
     /**
-     * Does nothing yet.
+     * Creates a run without starting it.
      *
-     * @param checkpoint the entry of a new operation, or of one that an earlier process of this agent left past its point of
-     *     no return
-     * @param gateTimeout how long to wait for a closed gate before the request is refused
+     * @param checkpoint the checkpoint of a new operation, or of a committed replacement that is being resumed
+     * @param gateTimeout how long to wait for failing gates before the operation is refused
      */
     OperationRun(
             OperationCheckpoint checkpoint,
@@ -96,27 +97,32 @@ public final class OperationRun {
             Duration gateTimeout,
             LocalNode node,
             OperationEvents events,
-            Dependencies deps) {
+            EtcdUnit unit,
+            Coordination coordination,
+            Time time) {
+        this.checkpoint = checkpoint;
         this.request = request;
         this.gateTimeout = gateTimeout;
-        this.deps = deps;
-        this.events = events;
-        this.timerRenewal = new RescueTimerRenewal(deps.unit(), deps.time());
-        // If a start could be cancelled, its member would stay down.
-        boolean onlyForward =
-                request.dryRun() || request.kind() == OperationKind.START || checkpoint.isCommittedReplacement();
-        this.stage = new AtomicReference<>(onlyForward ? Stage.COMMITTED : Stage.CANCELLABLE);
-        this.cancelled = deps.time().signal();
         this.node = node;
-        this.checkpoint = checkpoint;
+        this.events = events;
+        this.unit = unit;
+        this.disruptionRecord = coordination.record();
+        this.store = coordination.store();
+        this.time = time;
+        this.timerRenewal = new RescueTimerRenewal(unit, time);
+        // Canceling a start would leave the member down.
+        boolean committed =
+                request.dryRun() || request.kind() == OperationKind.START || checkpoint.isCommittedReplacement();
+        this.stage = new AtomicReference<>(committed ? Stage.COMMITTED : Stage.CANCELABLE);
+        this.cancelSignal = time.signal();
         if (checkpoint.isCommittedReplacement()) {
-            // The journal holds this very operation, which a rebuild may still undo.
-            earlier = Optional.ofNullable(checkpoint.previous());
-            earlierKnown = true;
+            // The store already holds this operation, and a rebuild may still be undone.
+            previous = checkpoint.previous();
+            previousLoaded = true;
         }
     }
 
-    /** The current time in whole seconds, for messages and for file names. */
+    /** Returns the current time truncated to seconds, for messages and file names. */
     public static Instant nowInSeconds(Time time) {
         return time.now().truncatedTo(ChronoUnit.SECONDS);
     }
@@ -133,13 +139,12 @@ public final class OperationRun {
         return gateTimeout;
     }
 
-    /** The phrase for an operation that ends before its point of no return. */
     public String nothingDone() {
         return request.kind().nothingDone();
     }
 
-    public Dependencies deps() {
-        return deps;
+    public Time time() {
+        return time;
     }
 
     public LocalNode node() {
@@ -167,57 +172,54 @@ public final class OperationRun {
         checkpoint = change.apply(checkpoint);
     }
 
-    // ---- cancelled or committed ----
+    // Cancellation
 
     /**
-     * Cancels the operation; false if it is too late, or if it can never be cancelled. May be called from any thread.
+     * Cancels the operation. May be called from any thread.
+     *
+     * @return false if the operation is already committed
      */
     boolean cancel() {
-        boolean done = stage.compareAndSet(Stage.CANCELLABLE, Stage.CANCELLED) || isCanceled();
-        if (done) {
-            cancelled.raise();
+        boolean canceled = stage.compareAndSet(Stage.CANCELABLE, Stage.CANCELED) || isCanceled();
+        if (canceled) {
+            cancelSignal.raise();
             cancelCallback.run();
         }
-        return done;
+        return canceled;
     }
 
-    void onCancel(Runnable wake) {
-        cancelCallback = wake;
+    void onCancel(Runnable callback) {
+        cancelCallback = callback;
     }
 
     boolean isCanceled() {
-        return stage.get() == Stage.CANCELLED;
+        return stage.get() == Stage.CANCELED;
     }
 
-    /** Passes the point of no return, unless the operation was cancelled before. */
+    /** Passes the point of no return, unless the operation was canceled. */
     public void commit() throws OperationAbortedException {
-        if (!stage.compareAndSet(Stage.CANCELLABLE, Stage.COMMITTED) && isCanceled()) {
+        if (!stage.compareAndSet(Stage.CANCELABLE, Stage.COMMITTED) && isCanceled()) {
             throw OperationAbortedException.canceled();
         }
     }
 
-    // ---- waiting ----
+    // Waiting
 
-    /** Waits before the next look; returns at once if the operation is cancelled. */
+    /** Records a heartbeat and sleeps. Returns early if the operation is canceled. */
     public void sleep(Duration duration) throws InterruptedException {
         events.recordHeartbeat();
-        cancelled.await(duration);
+        cancelSignal.await(duration);
     }
 
-    /** Returns a poller that reports progress between attempts, and stops sleeping if the operation is canceled. */
+    /** Returns a poller that waits with {@link #sleep}. */
     public Poller poller(Duration interval) {
         return Poller.of(this::sleep, interval);
     }
 
-    /**
-     * Makes the call on a separate thread. Meanwhile this thread gives signs of life and keeps the rescue timer from
-     * elapsing.
-     *
-     * @param what the thread's name
-     */
-    public <X extends Exception> void callWithHeartbeat(String what, BlockingCall<X> call)
+    /** Runs the call on a new thread, while this thread records heartbeats and renews the rescue timer. */
+    public <X extends Exception> void callWithHeartbeat(String threadName, BlockingCall<X> call)
             throws X, InterruptedException {
-        Time.Signal over = deps.time().signal();
+        Time.Signal completion = time.signal();
         FutureTask<Void> task =
                 new FutureTask<>(() -> {
                     call.run();
@@ -225,12 +227,12 @@ public final class OperationRun {
                 }) {
                     @Override
                     protected void done() {
-                        over.raise();
+                        completion.raise();
                     }
                 };
-        deps.time().start(what, task);
+        time.start(threadName, task);
         while (!task.isDone()) {
-            over.await(BEAT_EVERY);
+            completion.await(HEARTBEAT_INTERVAL);
             events.recordHeartbeat();
             timerRenewal.renewIfDue();
         }
@@ -239,30 +241,30 @@ public final class OperationRun {
         } catch (ExecutionException e) {
             Throwable cause = e.getCause();
             if (cause == null || cause instanceof RuntimeException || cause instanceof Error) {
-                throw new IllegalStateException("the call to " + what + " had an internal error", cause);
+                throw new IllegalStateException("Unexpected error in thread " + threadName, cause);
             }
-            @SuppressWarnings("unchecked") // it throws nothing else
-            X expected = (X) cause;
-            throw expected;
+            @SuppressWarnings("unchecked") // X is the only checked exception of the call.
+            X checkedCause = (X) cause;
+            throw checkedCause;
         }
     }
 
-    // ---- phases ----
+    // Phases
 
-    /** Begins a phase before the point of no return. If the journal cannot be written, the operation ends. */
+    /** Enters a phase before the point of no return. Aborts the operation if the phase cannot be recorded. */
     public void enterPhase(Phase phase, String message) throws OperationAbortedException {
         if (isCanceled()) {
             throw OperationAbortedException.canceled();
         }
         if (request.kind().createsNewMember() && !PhaseRules.isAfterStop(phase)) {
-            // Unlike a restart, these begin on a member that may be down, and must leave it so if they are undone.
-            checkpoint = checkpoint.withBaseline(checkpoint.baselineOrNone().withUnit(unitState()));
+            // Unlike a restart, a replacement can start while etcd is down, and an undo must then leave it down.
+            checkpoint = checkpoint.withBaseline(checkpoint.baselineOrNone().withUnit(readUnitState()));
         }
         checkpoint = checkpoint.withPhase(phase);
         try {
-            deps.journal().write(withEarlier());
-            if (ownRecord().isPresent()) {
-                record = Optional.of(deps.record().advance(record.get(), phase));
+            store.write(checkpointWithPrevious());
+            if (record != null && isOwned(record)) {
+                record = disruptionRecord.advance(record, phase);
             }
         } catch (OperationStoreException | CoordinationException e) {
             throw OperationAbortedException.failed(e);
@@ -270,101 +272,101 @@ public final class OperationRun {
         events.enterPhase(phase, message);
     }
 
-    private OperationCheckpoint withEarlier() throws OperationStoreException {
-        if (!earlierKnown) {
-            earlier = deps.journal().read().flatMap(OperationCheckpoint::findUnfinished);
-            earlierKnown = true;
+    private OperationCheckpoint checkpointWithPrevious() throws OperationStoreException {
+        if (!previousLoaded) {
+            previous = store.read().flatMap(OperationCheckpoint::findUnfinished).orElse(null);
+            previousLoaded = true;
         }
-        return checkpoint.withPrevious(earlier);
+        return checkpoint.withPrevious(previous);
     }
 
-    /** Begins a phase after the point of no return, even if the journal cannot be written. */
+    /** Enters a phase after the point of no return, even if the checkpoint cannot be written. */
     public void advance(Phase phase, String message) {
         checkpoint = checkpoint.withPhase(phase);
-        deps.journal().tryWrite(checkpoint);
+        store.tryWrite(checkpoint);
         advanceRecord(phase);
         events.enterPhase(phase, message);
     }
 
-    /**
-     * Begins a phase after the point of no return, but only once it is in the journal: without that, a restarted agent
-     * would do the wrong thing.
-     */
+    /** Like {@link #advance}, for a phase that a restarted agent can only handle correctly if it is checkpointed. */
     public void advanceDurably(Phase phase, String message) throws OperationStoreException {
-        deps.journal().write(checkpoint.withPhase(phase));
+        store.write(checkpoint.withPhase(phase));
         checkpoint = checkpoint.withPhase(phase);
         advanceRecord(phase);
         events.enterPhase(phase, message);
     }
 
     private void advanceRecord(Phase phase) {
-        if (ownRecord().isEmpty()) {
+        if (record == null || !isOwned(record)) {
             return;
         }
         try {
-            // Read again first, because the last write may have been made although its answer was lost.
-            record = Optional.of(deps.record().advance(deps.record().reread(record.get()), phase));
+            // Read the record again, because the previous write may have succeeded although its response was lost.
+            record = disruptionRecord.advance(disruptionRecord.reread(record), phase);
         } catch (CoordinationException e) {
-            log.warn("phase {} could not be recorded in etcd; continuing: {}", phase.wireName(), e.getMessage());
+            log.warn(
+                    "Cannot write phase {} to the disruption record, continuing: {}", phase.wireName(), e.getMessage());
         }
     }
 
-    /** Remembers which run of etcd is to be stopped; saved with the next phase. */
+    /** Records the invocation of etcd that is to be stopped. It is saved with the next phase. */
     public void recordInvocationId() throws OperationAbortedException {
-        checkpoint = checkpoint.withPreviousInvocationId(unitState().invocationId());
+        checkpoint = checkpoint.withPreviousInvocationId(
+                readUnitState().invocationId().orElse(null));
     }
 
-    private UnitState unitState() throws OperationAbortedException {
+    private UnitState readUnitState() throws OperationAbortedException {
         try {
-            return deps.unit().state();
+            return unit.state();
         } catch (UnitException e) {
             throw OperationAbortedException.failed(e);
         }
     }
 
-    /** Records the members and the commit index that the verification must find again; saved with the next phase. */
+    /** Records the members and the commit index that the verification expects. They are saved with the next phase. */
     void recordBaseline(ClusterView cluster) {
         checkpoint = checkpoint.withBaseline(checkpoint.baselineOrNone().withCluster(cluster));
     }
 
-    /** Like {@link #recordBaseline}, for a start: the stop that it ends may have seen a higher commit index. */
+    /** Like {@link #recordBaseline}, for a start. The preceding stop may have recorded a higher commit index. */
     void inheritBaseline(ClusterView cluster) {
         try {
-            deps.journal()
-                    .read()
-                    .filter(stop -> stop.isRunning() && stop.clusterId().equals(checkpoint.clusterId()))
-                    .ifPresent(stop -> checkpoint = checkpoint.withBaseline(stop.baselineOrNone()));
+            OperationCheckpoint stop = store.read().orElse(null);
+            if (stop != null && stop.isRunning() && stop.clusterId().equals(checkpoint.clusterId())) {
+                checkpoint = checkpoint.withBaseline(stop.baselineOrNone());
+            }
         } catch (OperationStoreException e) {
             log.warn("{}", e.getMessage());
         }
         recordBaseline(cluster);
     }
 
-    /** Ends the operation with etcd down, because its start would do harm. The record stays. */
-    OperationResult holdDown(HarmfulStartException cause, String problem) {
+    /** Ends the operation with etcd down, because starting it is unsafe. The disruption record is kept. */
+    OperationResult holdDown(HarmfulStartException cause, List<String> priorFailures) {
         checkpoint = checkpoint.withPhase(Phase.START).withHoldDownReason(cause.getMessage());
-        deps.journal().tryWrite(checkpoint);
+        store.tryWrite(checkpoint);
         timerRenewal.disarm();
         advanceRecord(Phase.START);
-        return OperationResult.unfinished(Notice.of(
-                        (problem.isEmpty() ? "" : problem + "; ") + heldDownMessage(node.label(), cause.getMessage())))
+        return OperationResult.unfinished(holdDownNotice(node.label(), priorFailures))
                 .withGates(List.of(cause.gate()));
     }
 
-    static String heldDownMessage(String member, String cause) {
-        return member + " was not started and stays down, and no other member is stopped meanwhile. " + cause
-                + ". Once it can start, run: etcd-agentctl start";
+    static Notice holdDownNotice(String memberLabel, List<String> causes) {
+        return Notice.of(memberLabel + " was not started and stays down, because starting it is unsafe.")
+                .withDetails(causes)
+                .withDetail("No other member can be stopped until this one is started.")
+                .withNext("After fixing the cause", NextCommands.START.command());
     }
 
-    // ---- the disruption record ----
+    // The disruption record
 
-    /** Writes the disruption record, under the lock and only if there is none. */
-    void writeRecord(RestartLock.LockKey place) throws CoordinationException {
-        recordTried = true;
-        record = Optional.of(deps.record().create(place, disruption()));
+    /** Creates the disruption record, provided that the lock is held and no record exists. */
+    void writeRecord(RestartLock.LockKey lockKey) throws CoordinationException {
+        recordWriteAttempted = true;
+        record = disruptionRecord.create(lockKey, disruption());
     }
 
-    /** What other agents see of this operation, in the disruption record and in the queue for the restart lock. */
+    /** Describes this operation for other agents, in the disruption record and in the lock queue. */
     Disruption disruption() {
         return new Disruption(
                 id(),
@@ -376,39 +378,41 @@ public final class OperationRun {
                 checkpoint.phase(),
                 checkpoint.reason(),
                 checkpoint.requestedBy(),
-                nowInSeconds(deps.time()).toString());
+                nowInSeconds(time).toString());
     }
 
     /**
-     * Finds the record of this member and continues under it. A record of another operation stays as it is until
-     * {@link #takeOverRecord}, so that it is not lost if this operation ends before that.
+     * Loads the disruption record of the local member. The record of another operation is left unchanged until
+     * {@link #takeOverRecord}, so that it survives if this operation is aborted first.
      */
     public Optional<Disruption> findRecord() throws CoordinationException {
-        record = deps.record()
+        record = disruptionRecord
                 .read()
-                .filter(standing ->
-                        isOurs(standing) || standing.disruption().memberId().equals(checkpoint.memberId()));
-        return record.map(DisruptionRecord.StoredDisruption::disruption);
+                .filter(stored ->
+                        isOwned(stored) || stored.disruption().memberId().equals(checkpoint.memberId()))
+                .orElse(null);
+        return Optional.ofNullable(record).map(StoredDisruption::disruption);
     }
 
     public void takeOverRecord() throws CoordinationException {
-        if (record.isPresent() && ownRecord().isEmpty()) {
-            record = Optional.of(deps.record().takeOver(record.get(), disruption()));
+        if (record != null && !isOwned(record)) {
+            record = disruptionRecord.takeOver(record, disruption());
         }
     }
 
     /**
-     * Notes that this node has another member from now on. Updates the record, so that the other agents see who is
-     * joining. If that fails, the record still names this operation.
+     * Switches to the member that replaces the old one, and updates the record so that other agents see which member is
+     * joining. If the update fails, the record still identifies this operation.
      */
     public void switchToMember(MemberId newMember) {
         setMember(newMember);
+        if (record == null) {
+            return;
+        }
         try {
-            if (record.isPresent()) {
-                record = Optional.of(deps.record().takeOver(deps.record().reread(record.get()), disruption()));
-            }
+            record = disruptionRecord.takeOver(disruptionRecord.reread(record), disruption());
         } catch (CoordinationException e) {
-            log.warn("the disruption record still names the member that was replaced: {}", e.getMessage());
+            log.warn("Cannot write the new member ID to the disruption record: {}", e.getMessage());
         }
     }
 
@@ -420,61 +424,51 @@ public final class OperationRun {
         node = new LocalNode(newCluster, newMember, node.memberName(), node.host());
     }
 
-    /**
-     * Removes the record of this operation, even if the answer to the write was lost. A start removes any record of
-     * this member.
-     */
+    /** Removes the record that this operation owns, even if the response to its creation was lost. */
     public void removeRecord() throws CoordinationException {
-        Optional<DisruptionRecord.StoredDisruption> ours = ownRecord();
-        if (ours.isEmpty()) {
-            ours = deps.record().read().filter(this::isOurs);
-        }
-        if (ours.isPresent()) {
-            deps.record().clear(ours.get().token());
+        StoredDisruption ownedRecord = record != null && isOwned(record)
+                ? record
+                : disruptionRecord.read().filter(this::isOwned).orElse(null);
+        if (ownedRecord != null) {
+            disruptionRecord.clear(ownedRecord.token());
         }
     }
 
     /**
-     * Whether the member was down when this operation began, or an explicit stop kept it down according to the journal
-     * or to the record. Then neither an undo nor the rescue timer may start it.
+     * Returns whether the member was already down, or kept down by an explicit stop, when this operation started. If so,
+     * neither an undo nor the rescue timer may start it.
      */
     public boolean wasKeptDown() {
         return checkpoint.baselineOrNone().unitDown()
-                || earlier.filter(OperationCheckpoint::keepsMemberDown).isPresent()
-                || record.map(DisruptionRecord.StoredDisruption::disruption)
-                        .filter(Disruption::keepsMemberDown)
-                        .isPresent();
+                || (previous != null && previous.keepsMemberDown())
+                || (record != null && record.disruption().keepsMemberDown());
     }
 
-    private Optional<DisruptionRecord.StoredDisruption> ownRecord() {
-        return record.filter(this::isOurs);
+    /** An operation owns the record that it wrote. A start also owns any record of the local member. */
+    private boolean isOwned(StoredDisruption stored) {
+        return stored.disruption().operation().equals(id())
+                || (request.kind() == OperationKind.START && node.owns(stored.disruption()));
     }
 
-    private boolean isOurs(DisruptionRecord.StoredDisruption standing) {
-        return standing.disruption().operation().equals(id())
-                || (request.kind() == OperationKind.START && node.owns(standing.disruption()));
-    }
-
-    // ---- the end ----
+    // Completion
 
     /**
-     * Ends the operation before it has changed anything. What cannot be undone now is left to {@link CrashRecovery}.
-     * Must be called before {@link SafeStop#releaseLock}, or the next operation in the queue finds the record of one
-     * that has ended.
+     * Undoes an aborted operation, and leaves whatever cannot be undone now to {@link CrashRecovery}. Must be called
+     * before {@link SafeStop#releaseLock}, or the next lock holder would find a stale disruption record.
      */
-    public OperationResult undo(OperationAbortedException reason) {
+    public OperationResult undo(OperationAbortedException abort) {
         timerRenewal.disarmIfStarted();
-        OperationResult result = reason.toResult(request.kind());
-        if (recordTried) {
+        OperationResult result = abort.toResult(request.kind());
+        if (recordWriteAttempted) {
             try {
                 removeRecord();
             } catch (CoordinationException e) {
                 result = result.withPendingCleanup(
-                        "the disruption record could not be removed yet; this agent keeps trying: " + e.getMessage());
+                        "The disruption record could not be removed, and the agent will retry: " + e.getMessage());
             }
         }
         try {
-            deps.journal().write(withEarlier().afterUndo(result.state()));
+            store.write(checkpointWithPrevious().afterUndo(result.state()));
         } catch (OperationStoreException e) {
             result = result.withPendingCleanup(e.getMessage());
         }
@@ -482,23 +476,23 @@ public final class OperationRun {
     }
 
     /**
-     * Ends the operation once its member is healthy, and removes what it has set up. The journal says that it has ended
-     * only when everything is removed; else {@link CrashRecovery} does the rest.
+     * Cleans up and completes the operation. If the cleanup fails, the checkpoint remains in the running state and
+     * {@link CrashRecovery} retries.
      *
-     * @param result how it ends if all can be removed
+     * @param result the result if the cleanup succeeds
      */
-    public OperationResult finish(String message, CleanupAction cleanUp, OperationResult result) {
+    public OperationResult finish(String message, CleanupAction cleanup, OperationResult result) {
         checkpoint = checkpoint.withPhase(Phase.CLEANUP);
-        deps.journal().tryWrite(checkpoint);
-        // The record is not updated, because it is removed now.
+        store.tryWrite(checkpoint);
+        // The record is not advanced, because it is about to be removed.
         events.enterPhase(Phase.CLEANUP, message);
         try {
-            cleanUp.run();
+            cleanup.run();
         } catch (UnitException | CoordinationException e) {
-            return result.withPendingCleanup("cleanup failed; this agent keeps trying: " + e.getMessage());
+            return result.withPendingCleanup("Cleanup failed, and the agent will retry: " + e.getMessage());
         }
         checkpoint = checkpoint.withState(result.state());
-        deps.journal().tryWrite(checkpoint);
+        store.tryWrite(checkpoint);
         return result;
     }
 }

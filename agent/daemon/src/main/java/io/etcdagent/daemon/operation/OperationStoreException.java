@@ -1,19 +1,29 @@
 package io.etcdagent.daemon.operation;
 
-/** The journal cannot be read or written; nothing may be stopped without it. */
+import io.etcdagent.protocol.Notice;
+
+/** Thrown when the checkpoint cannot be read or written. No member may be stopped without a checkpoint. */
 public final class OperationStoreException extends Exception {
 
     private static final long serialVersionUID = 1;
 
-    private final String words;
+    private final transient Notice notice;
 
-    public OperationStoreException(String words, Throwable cause) {
-        super(words, cause);
-        this.words = words;
+    public OperationStoreException(String message, Throwable cause) {
+        this(Notice.of(message), cause);
+    }
+
+    OperationStoreException(Notice notice, Throwable cause) {
+        super(cause);
+        this.notice = notice;
+    }
+
+    Notice notice() {
+        return notice;
     }
 
     @Override
     public String getMessage() {
-        return words;
+        return notice.text();
     }
 }

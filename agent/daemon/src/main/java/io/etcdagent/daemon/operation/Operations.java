@@ -1,10 +1,13 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.UnitHistory.BootIdSource;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Heartbeat;
+import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -16,6 +19,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem.ConflictView;
+import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;
@@ -24,274 +28,336 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the operations on this node, one at a time, on a thread of their own. Between operations that thread finishes
- * what is left over ({@link CrashRecovery}).
+ * Runs the operations of this node one at a time on a worker thread. Between operations, that thread runs
+ * {@link CrashRecovery}.
  *
- * <p>Invariant: while an operation runs, no other is accepted and nothing else touches the unit. An operation that
- * could harm unfinished work is not accepted either.
+ * <p>Invariant: while an operation is running, no other operation is accepted and nothing else changes the unit. An
+ * operation that could interfere with pending work is not accepted either.
  */
 public final class Operations implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(Operations.class);
 
-    private static final DateTimeFormatter STAMP =
+    private static final DateTimeFormatter ID_TIME_FORMAT =
             DateTimeFormatter.ofPattern("yyyyMMdd-HHmmss", Locale.ROOT).withZone(ZoneOffset.UTC);
 
-    private static final int REMEMBERED = 50;
+    private static final int HISTORY_SIZE = 50;
+
+    /** How long requests wait for a starting agent to identify its member. Well below the client's 10 s timeout. */
+    private static final Duration STARTUP_TIMEOUT = Duration.ofSeconds(5);
+
+    private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(50);
+    private static final Duration IDLE_RECOVERY_INTERVAL = Duration.ofSeconds(15);
+    private static final Duration ACTIVE_RECOVERY_INTERVAL = Duration.ofSeconds(1);
+    private static final Duration PENDING_WORK_LOG_INTERVAL = Duration.ofMinutes(1);
+    private static final Duration RESUME_DELAY = Duration.ofSeconds(10);
+    private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(10);
 
     /**
-     * How long a request waits for an agent that has just started to learn its member. This is well below the ten
-     * seconds after which etcd-agentctl gives up.
+     * An entry of the operation list.
+     *
+     * @param operation null if a previous agent process accepted the operation
      */
-    private static final Duration KNOWS_ITS_MEMBER_WITHIN = Duration.ofSeconds(5);
-
-    private static final Duration ASK_AGAIN = Duration.ofMillis(50);
-
-    private static final Duration LOOK_EVERY = Duration.ofSeconds(15);
-    private static final Duration LOOK_AGAIN_SOON = Duration.ofSeconds(1);
-    private static final Duration TELL_AGAIN = Duration.ofMinutes(1);
-
-    /** The pause before an unfinished replacement is tried again. */
-    private static final Duration REPLACE_AGAIN = Duration.ofSeconds(10);
-
-    private static final Duration UNDO_TIMEOUT = Duration.ofSeconds(10);
-
-    /** @param operation empty for an operation of an earlier process of the agent */
-    private record Accepted(OperationEvents events, Optional<IdempotencyKey> key, Optional<Operation> operation) {
+    private record TrackedOperation(
+            OperationEvents events,
+            @Nullable IdempotencyKey key,
+            @Nullable Operation operation) {
 
         OperationView view() {
             return events.view();
         }
 
-        boolean is(String id) {
+        boolean hasId(String id) {
             return view().id().equals(id);
         }
     }
 
-    private final Dependencies deps;
+    private final LocalEtcd localEtcd;
+    private final Coordination coordination;
+    private final EtcdStarter starter;
+    private final Hooks hooks;
+    private final BootIdSource bootIdSource;
     private final Procedures procedures;
     private final OperationHistory history;
-    private final Function<OperationKind, Consumer<OperationEvent>> listeners;
+    private final Function<OperationKind, Consumer<OperationEvent>> listenerFactory;
     private final Time time;
-    private final Heartbeat pulse;
+    private final Heartbeat heartbeat;
     private final CrashRecovery crashRecovery;
-    private final Deadline knowsItsMember;
-    private final Time.Signal news;
+    private final Deadline startupDeadline;
+    private final Time.Signal wakeUp;
 
     // Guarded by "this".
-    private final Deque<Accepted> newestFirst = new ArrayDeque<>();
-    private Optional<Accepted> current = Optional.empty();
-    private Optional<Accepted> toBegin = Optional.empty();
-    private PendingWork pending =
-            new PendingWork.Cleanup("this agent has just started and is checking for unfinished operations");
+    private final Deque<TrackedOperation> latestFirst = new ArrayDeque<>();
+    private @Nullable TrackedOperation current;
+    private @Nullable TrackedOperation scheduled;
+    private PendingWork pendingWork =
+            new PendingWork.Cleanup("The agent has just started and is checking for unfinished operations.");
     private boolean pendingWorkChecked;
     private boolean closed;
-    private Optional<Time.Worker> worker = Optional.empty();
+    private Time.@Nullable Worker worker;
 
-    // Used only by the worker's thread.
-    private Optional<Deadline> replaceAgain = Optional.empty();
-    private Optional<Deadline> tellAgain = Optional.empty();
+    // Confined to the worker thread.
+    private @Nullable Deadline nextResume;
+    private @Nullable Deadline nextPendingWorkLog;
 
     /**
-     * Reads the earlier operations; nothing runs before {@link #start}.
+     * Loads the history. No operation runs until {@link #start} is called.
      *
-     * @param listeners makes a listener for each operation that is not a dry run; it receives every event and must
-     *     return at once
+     * @param listenerFactory creates a listener for each operation except dry runs; listeners must not block
      */
     public Operations(
-            Dependencies deps,
+            LocalEtcd localEtcd,
+            Coordination coordination,
+            MemberLifecycle lifecycle,
+            HookRunner hookRunner,
+            BootIdSource bootIdSource,
             Procedures procedures,
             OperationHistory history,
-            Function<OperationKind, Consumer<OperationEvent>> listeners) {
-        this.deps = deps;
+            Function<OperationKind, Consumer<OperationEvent>> listenerFactory,
+            Time time) {
+        this.localEtcd = localEtcd;
+        this.coordination = coordination;
+        this.starter = lifecycle.starter();
+        this.hooks = hookRunner.hooks();
+        this.bootIdSource = bootIdSource;
         this.procedures = procedures;
         this.history = history;
-        this.listeners = listeners;
-        this.time = deps.time();
-        this.pulse = new Heartbeat(time::nanos);
-        this.crashRecovery = new CrashRecovery(deps, procedures, pulse);
-        this.knowsItsMember = time.after(KNOWS_ITS_MEMBER_WITHIN);
-        this.news = time.signal();
+        this.listenerFactory = listenerFactory;
+        this.time = time;
+        this.heartbeat = new Heartbeat(time::nanos);
+        this.crashRecovery = new CrashRecovery(
+                localEtcd.unit(),
+                coordination,
+                lifecycle,
+                hookRunner,
+                procedures,
+                () -> readBootId(bootIdSource),
+                heartbeat,
+                time);
+        this.startupDeadline = time.after(STARTUP_TIMEOUT);
+        this.wakeUp = time.signal();
         for (OperationHistory.SavedOperation saved : history.read()) {
-            OperationEvents events = new OperationEvents(saved.events(), pulse, time);
-            Optional<IdempotencyKey> key = Optional.ofNullable(saved.key());
-            history.saveFutureEvents(events, key);
-            newestFirst.addLast(new Accepted(events, key, Optional.empty()));
+            OperationEvents events = new OperationEvents(saved.events(), heartbeat, time);
+            history.saveFutureEvents(events, saved.key());
+            latestFirst.addLast(new TrackedOperation(events, saved.key(), null));
         }
-        forgetOld();
+        trimHistory();
     }
 
-    /** First finishes what an earlier process of this agent left, then accepts requests. */
+    private static Optional<String> readBootId(BootIdSource source) {
+        try {
+            return Optional.of(source.id());
+        } catch (IOException ignored) {
+            return Optional.empty();
+        }
+    }
+
+    /** Starts the worker thread. Requests are accepted after the first pass of crash recovery. */
     public void start() {
         history.start();
-        Time.Worker started = time.start("operation", this::work);
+        Time.Worker newWorker = time.start("operation", this::runWorker);
         synchronized (this) {
-            worker = Optional.of(started);
+            worker = newWorker;
         }
     }
 
-    // ---- requests ----
+    // Requests
 
     /**
-     * Accepts a request. A repeated key returns the operation that it started before, and is refused for a different
-     * request.
+     * Accepts a request. A retry with the same key returns the original operation.
      *
-     * @param requestedBy the caller, as the agent identified it
-     * @param patience how long to wait for a closed gate before the request is refused
+     * @param requestedBy the authenticated caller
+     * @param gateTimeout how long to wait for failing gates before the operation is refused
      */
     public OperationView submit(
-            OperationRequest request, String requestedBy, Duration patience, Optional<IdempotencyKey> key)
+            OperationRequest request, String requestedBy, Duration gateTimeout, Optional<IdempotencyKey> key)
             throws RequestRefusedException {
         awaitReady();
-        Optional<OperationView> known = findByKey(key);
-        if (known.isPresent()) {
-            return known.get();
+        Optional<OperationView> existing = findByKey(key);
+        if (existing.isPresent()) {
+            return existing.get();
         }
-        refuseIfImpossible(request);
-        Accepted accepted;
+        validate(request);
+        TrackedOperation tracked;
         synchronized (this) {
-            // Another attempt at the same request may have been accepted in between.
-            known = findByKey(key);
-            if (known.isPresent()) {
-                return known.get();
+            // A concurrent retry may have been accepted in the meantime.
+            existing = findByKey(key);
+            if (existing.isPresent()) {
+                return existing.get();
             }
-            accepted = accept(request, requestedBy, patience, key);
+            tracked = accept(request, requestedBy, gateTimeout, key.orElse(null));
         }
         try {
-            // Saved before the caller gets an answer and before the operation begins, but outside the lock, so that no
-            // other caller waits for the disk.
-            history.add(accepted.events(), key);
+            // Saved before responding and before the operation starts, but outside the lock, because the disk may be
+            // slow.
+            history.add(tracked.events(), tracked.key());
         } finally {
-            begin(accepted);
+            schedule(tracked);
         }
-        return accepted.view();
+        return tracked.view();
     }
 
-    private Accepted accept(
-            OperationRequest request, String requestedBy, Duration patience, Optional<IdempotencyKey> key)
+    private TrackedOperation accept(
+            OperationRequest request, String requestedBy, Duration gateTimeout, @Nullable IdempotencyKey key)
             throws RequestRefusedException {
         if (closed) {
-            throw new RequestRefusedException(Reason.NOT_READY, "this agent is shutting down");
+            throw new RequestRefusedException(Reason.NOT_READY, "The agent is shutting down.");
         }
         OperationKind kind = request.kind();
-        LocalNode node = procedures
-                .get(kind)
-                .localNode()
-                .orElseThrow(
-                        () -> new RequestRefusedException(
-                                Reason.NOT_READY,
-                                "The local etcd has not responded yet, so its member ID is unknown. Run: etcd-agentctl diagnose"));
-        refuseWhileBusy(kind);
-        boolean memberAway =
-                pending instanceof PendingWork.MemberUnhealthy || pending instanceof PendingWork.MemberUnknown;
-        if (memberAway && !kind.createsNewMember()) {
-            throw new RequestRefusedException(Reason.CONFLICT, "no operation can start yet: " + pending.words());
+        LocalNode node = procedures.get(kind).localNode().orElse(null);
+        if (node == null) {
+            throw new RequestRefusedException(
+                    Reason.NOT_READY, new PendingWork.MemberUnknown().notice().withNext(NextCommands.DIAGNOSE));
         }
-        OperationCheckpoint entry = OperationCheckpoint.of(
+        refuseIfBusy(kind);
+        boolean memberUnavailable =
+                pendingWork instanceof PendingWork.MemberUnhealthy || pendingWork instanceof PendingWork.MemberUnknown;
+        if (memberUnavailable && !kind.createsNewMember()) {
+            throw pendingWorkRefusal(kind);
+        }
+        OperationCheckpoint checkpoint = OperationCheckpoint.of(
                 newId(time.now()),
                 request,
                 requestedBy,
                 node,
-                deps.bootId(),
+                readBootId(bootIdSource).orElse(null),
                 OperationRun.nowInSeconds(time).toString());
-        OperationEvents events = new OperationEvents(entry, node.memberName(), pulse, time);
+        OperationEvents events = new OperationEvents(checkpoint, node.memberName(), heartbeat, time);
         if (!request.dryRun()) {
-            events.subscribe(listeners.apply(kind));
+            events.subscribe(listenerFactory.apply(kind));
         }
-        Operation operation = operation(new OperationRun(entry, request, patience, node, events, deps));
-        Accepted accepted = new Accepted(events, key, Optional.of(operation));
-        remember(accepted);
-        return accepted;
+        TrackedOperation tracked =
+                new TrackedOperation(events, key, createOperation(checkpoint, request, gateTimeout, node, events));
+        setCurrent(tracked);
+        return tracked;
     }
 
-    /** A new ID: the time in UTC and eight random hexadecimal digits. */
+    /** Returns a new ID, which consists of the time in UTC and eight random hexadecimal digits. */
     public static String newId(Instant now) {
-        return STAMP.format(now) + "-" + UUID.randomUUID().toString().substring(0, 8);
+        return ID_TIME_FORMAT.format(now) + "-" + UUID.randomUUID().toString().substring(0, 8);
     }
 
-    private void refuseIfImpossible(OperationRequest request) throws RequestRefusedException {
-        deps.gates().refuseIfImpossible(request, procedures.get(request.kind()).overridableGates());
-    }
-
-    private Operation operation(OperationRun run) {
-        return procedures.get(run.request().kind()).create(run);
-    }
-
-    /** Makes this the current operation. It replaces an older one with the same ID. */
-    private synchronized void remember(Accepted accepted) {
-        newestFirst.removeIf(known -> known.is(accepted.view().id()));
-        newestFirst.addFirst(accepted);
-        forgetOld();
-        current = Optional.of(accepted);
-    }
-
-    private void forgetOld() {
-        while (newestFirst.size() > REMEMBERED) {
-            history.remove(newestFirst.removeLast().view().id());
-        }
-    }
-
-    private void begin(Accepted accepted) {
-        synchronized (this) {
-            toBegin = Optional.of(accepted);
-        }
-        news.raise();
-    }
-
-    /** Waits in the first seconds after the agent has started, while it does not know yet what it has to refuse. */
-    private void awaitReady() {
-        Time.Signal pause = time.signal();
-        try {
-            while (!isReady() && !knowsItsMember.isExpired()) {
-                pause.await(ASK_AGAIN);
+    /** Refuses a request that is invalid regardless of the state of the node. May block on systemd. */
+    private void validate(OperationRequest request) throws RequestRefusedException {
+        OperationKind kind = request.kind();
+        List<String> overridable = procedures.get(kind).overridableGates().stream()
+                .map(GateId::wireName)
+                .sorted()
+                .toList();
+        for (String gate : Objects.requireNonNullElse(request.overrides(), List.<String>of())) {
+            if (!overridable.contains(gate)) {
+                Notice notice = Notice.of("Gate " + gate + " cannot be overridden for " + kind.wireName() + ".")
+                        .withDetail(
+                                overridable.isEmpty()
+                                        ? "This operation has no overridable gates."
+                                        : "Overridable gates: " + String.join(", ", overridable));
+                throw new RequestRefusedException(Reason.UNSUPPORTED, notice);
             }
+        }
+        String hook = request.hook();
+        if (hook == null) {
+            return;
+        }
+        if (kind != OperationKind.RESTART) {
+            throw new RequestRefusedException(Reason.UNSUPPORTED, "Only a restart can run a hook.");
+        }
+        Optional<String> blocker = hooks.blocker(hook);
+        if (blocker.isPresent()) {
+            throw refusal(Reason.UNSUPPORTED, kind, Notice.of("Cannot run hook " + hook + ": " + blocker.get()));
+        }
+    }
+
+    private static RequestRefusedException refusal(Reason reason, OperationKind kind, Notice cause) {
+        return new RequestRefusedException(
+                reason, cause.asCauseOf(OperationResult.abortSummary(kind, OperationState.REFUSED)));
+    }
+
+    private RequestRefusedException pendingWorkRefusal(OperationKind kind) {
+        return refusal(Reason.CONFLICT, kind, pendingWork.notice());
+    }
+
+    private Operation createOperation(
+            OperationCheckpoint checkpoint,
+            OperationRequest request,
+            Duration gateTimeout,
+            LocalNode node,
+            OperationEvents events) {
+        OperationRun run =
+                new OperationRun(checkpoint, request, gateTimeout, node, events, localEtcd.unit(), coordination, time);
+        return procedures.get(request.kind()).create(run);
+    }
+
+    /** Makes the operation the current one, replacing any entry with the same ID. */
+    private synchronized void setCurrent(TrackedOperation tracked) {
+        latestFirst.removeIf(entry -> entry.hasId(tracked.view().id()));
+        latestFirst.addFirst(tracked);
+        trimHistory();
+        current = tracked;
+    }
+
+    private void trimHistory() {
+        while (latestFirst.size() > HISTORY_SIZE) {
+            history.remove(latestFirst.removeLast().view().id());
+        }
+    }
+
+    private void schedule(TrackedOperation tracked) {
+        synchronized (this) {
+            scheduled = tracked;
+        }
+        wakeUp.raise();
+    }
+
+    /** Blocks during the first seconds after startup, until the agent knows its member and its pending work. */
+    private void awaitReady() {
+        try {
+            Poller.of(time, STARTUP_POLL_INTERVAL).await(startupDeadline, this::isReady);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
 
     private synchronized boolean isReady() {
-        // A member that is kept down is reported from the journal, before the first health check has named it.
-        boolean memberUnknown = pending instanceof PendingWork.MemberUnknown
-                || (pending instanceof PendingWork.Maintenance
-                        && deps.node().get().isEmpty());
+        // Maintenance is derived from the checkpoint, possibly before the first health check has identified the member.
+        boolean memberUnknown = pendingWork instanceof PendingWork.MemberUnknown
+                || (pendingWork instanceof PendingWork.Maintenance
+                        && localEtcd.node().isEmpty());
         return closed || (pendingWorkChecked && !memberUnknown);
     }
 
     /**
-     * Refuses what cannot be accepted now, regardless of the gates: impossible requests, any request while an operation
-     * runs or something is unfinished, and most requests for a member that an operator keeps down.
+     * Refuses a request that cannot be accepted now regardless of its gates, because it is invalid or conflicts with a
+     * running operation or pending work.
      */
     public void checkAdmissible(OperationRequest request) throws RequestRefusedException {
-        refuseIfImpossible(request);
+        validate(request);
         awaitReady();
-        refuseWhileBusy(request.kind());
+        refuseIfBusy(request.kind());
     }
 
-    private synchronized void refuseWhileBusy(OperationKind kind) throws RequestRefusedException {
-        Optional<OperationView> running = current();
-        if (running.isPresent()) {
-            OperationView busy = running.get();
-            throw new RequestRefusedException(
-                    Reason.CONFLICT,
-                    "operation " + busy.id() + " (" + busy.kind().wireName() + ", "
-                            + busy.phase().wireName()
-                            + ") is running on this node; see: etcd-agentctl operations",
-                    ConflictView.of(busy));
+    private synchronized void refuseIfBusy(OperationKind kind) throws RequestRefusedException {
+        OperationView running = current().orElse(null);
+        if (running != null) {
+            Notice notice = Notice.of(
+                            "Operation " + running.id() + " (" + running.kind().wireName() + ", phase "
+                                    + running.phase().wireName() + ") is running on this node.")
+                    .withNext(NextCommands.LIST_OPERATIONS);
+            throw new RequestRefusedException(Reason.CONFLICT, notice, ConflictView.of(running));
         }
-        if (pending instanceof PendingWork.Cleanup) {
-            throw new RequestRefusedException(Reason.CONFLICT, "no operation can start yet: " + pending.words());
-        }
-        if (pending instanceof PendingWork.Maintenance && kind != OperationKind.START && !kind.createsNewMember()) {
-            throw new RequestRefusedException(Reason.CONFLICT, pending.words());
+        boolean endsMaintenance = kind == OperationKind.START || kind.createsNewMember();
+        if (pendingWork instanceof PendingWork.Cleanup
+                || (pendingWork instanceof PendingWork.Maintenance && !endsMaintenance)) {
+            throw pendingWorkRefusal(kind);
         }
     }
 
@@ -301,101 +367,41 @@ public final class Operations implements AutoCloseable {
     }
 
     /**
-     * The gates that would refuse the request now. Also empty if the request would have to wait for the restart lock,
-     * because the gates may have changed by then. Checks the unit and the members, which takes a moment.
+     * Returns the gates that would refuse the request now. Returns none if the request would have to wait for the
+     * restart lock, because the gates may pass by then. Blocks while it observes the cluster.
      */
     public List<GateView> failedGates(OperationRequest request) {
-        List<GateView> closed = procedures
+        List<GateView> failedGates = procedures
                 .get(request.kind())
                 .admissionGates()
                 .map(gates -> gates.failedGates(request))
                 .orElse(List.of());
-        boolean waitsForItsTurn = closed.stream().anyMatch(gate -> gate.is(GateId.LOCK_HELD))
-                && closed.stream().noneMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE));
-        return waitsForItsTurn ? List.of() : closed;
+        boolean waitsForLock = failedGates.stream().anyMatch(gate -> gate.is(GateId.LOCK_HELD))
+                && failedGates.stream().noneMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE));
+        return waitsForLock ? List.of() : failedGates;
     }
 
-    // ---- what is known ----
-
-    /**
-     * The operation that was accepted with this key.
-     *
-     * @throws RequestRefusedException if the key belongs to a different request
-     */
-    public synchronized Optional<OperationView> findByKey(Optional<IdempotencyKey> key) throws RequestRefusedException {
-        for (Accepted known : newestFirst) {
-            if (key.isPresent()
-                    && known.key().isPresent()
-                    && key.get().isRetryOf(known.key().get(), "operation", ConflictView.of(known.view()))) {
-                return Optional.of(known.view());
-            }
-        }
-        return Optional.empty();
-    }
-
-    /** The last fifty operations of this node, newest first, including those from before the agent was restarted. */
-    public synchronized List<OperationView> list() {
-        return newestFirst.stream().map(Accepted::view).toList();
-    }
-
-    /**
-     * The running operation. It counts as ended as soon as its followers are notified, so that they can request the
-     * next one.
-     */
-    public synchronized Optional<OperationView> current() {
-        return current.map(Accepted::view).filter(view -> view.state() == OperationState.RUNNING);
-    }
-
-    /** Whether this agent has checked what its earlier process left unfinished. */
-    public synchronized boolean hasCheckedPendingWork() {
-        return pendingWorkChecked;
-    }
-
-    /** What is still to be finished on this node while no operation runs. */
-    public synchronized PendingWork pendingWork() {
-        return pending;
-    }
-
-    /** How long ago the operations' thread made progress. If that is longer than its longest step, it is stuck. */
-    public Duration timeSinceProgress() {
-        return pulse.timeSinceProgress();
-    }
-
-    public OperationEvents events(String id) throws RequestRefusedException {
-        return find(id).events();
-    }
-
-    private Accepted find(String id) throws RequestRefusedException {
-        return known(id)
-                .orElseThrow(() -> new RequestRefusedException(
-                        Reason.NOT_FOUND, "this agent knows no operation " + id + "; see: etcd-agentctl operations"));
-    }
-
-    private synchronized Optional<Accepted> known(String id) {
-        return newestFirst.stream().filter(known -> known.is(id)).findFirst();
-    }
-
-    /** Cancels an operation that has not stopped anything yet. */
+    /** Cancels an operation that has not passed its point of no return. */
     public OperationView cancel(String id) throws RequestRefusedException {
-        Accepted known = find(id);
-        OperationView view = known.view();
+        TrackedOperation tracked = get(id);
+        OperationView view = tracked.view();
         if (view.state() == OperationState.CANCELED) {
-            // The caller repeats the request because the answer was lost.
+            // The caller is retrying after a lost response.
             return view;
         }
         if (view.state() != OperationState.RUNNING) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "operation " + id + " has already ended: " + view.state().wireName(),
+                    "Operation " + id + " has already ended (" + view.state().wireName() + ").",
                     ConflictView.of(view));
         }
-        if (known.operation().filter(operation -> operation.run.cancel()).isEmpty()) {
+        if (tracked.operation() == null || !tracked.operation().run.cancel()) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "operation " + id + " is in phase " + view.phase().wireName() + " and can no longer be cancelled",
+                    "Operation " + id + " is in phase " + view.phase().wireName() + " and can no longer be canceled.",
                     ConflictView.of(view));
         }
-        return known.view();
+        return tracked.view();
     }
 
     /**
@@ -404,41 +410,106 @@ public final class Operations implements AutoCloseable {
      * @return false if the operation is not waiting for an acknowledgement
      */
     public boolean acknowledge(String id) throws RequestRefusedException {
-        Accepted accepted = find(id);
-        return accepted.events().isRunning()
-                && accepted.operation().map(Operation::acknowledge).orElse(false);
+        TrackedOperation tracked = get(id);
+        return tracked.events().isRunning()
+                && tracked.operation() != null
+                && tracked.operation().acknowledge();
     }
 
-    // ---- the worker's thread ----
+    // Queries
 
-    private void work() {
+    /**
+     * Returns the operation that was accepted with the given key.
+     *
+     * @throws RequestRefusedException if the key was used for a different request
+     */
+    public synchronized Optional<OperationView> findByKey(Optional<IdempotencyKey> key) throws RequestRefusedException {
+        if (key.isEmpty()) {
+            return Optional.empty();
+        }
+        for (TrackedOperation tracked : latestFirst) {
+            if (tracked.key() != null
+                    && key.get().isRetryOf(tracked.key(), "operation", ConflictView.of(tracked.view()))) {
+                return Optional.of(tracked.view());
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** Returns the most recent operations, latest first, including those of previous agent processes. */
+    public synchronized List<OperationView> list() {
+        return latestFirst.stream().map(TrackedOperation::view).toList();
+    }
+
+    /**
+     * Returns the running operation. An operation counts as finished as soon as its subscribers are notified, so that
+     * they can submit the next one.
+     */
+    public synchronized Optional<OperationView> current() {
+        return Optional.ofNullable(current)
+                .map(TrackedOperation::view)
+                .filter(view -> view.state() == OperationState.RUNNING);
+    }
+
+    /** Returns whether crash recovery has run at least once since the agent started. */
+    public synchronized boolean hasCheckedPendingWork() {
+        return pendingWorkChecked;
+    }
+
+    public synchronized PendingWork pendingWork() {
+        return pendingWork;
+    }
+
+    /** Returns the time since the last heartbeat of the worker thread, which the watchdog uses to detect a hang. */
+    public Duration timeSinceProgress() {
+        return heartbeat.timeSinceProgress();
+    }
+
+    public OperationEvents events(String id) throws RequestRefusedException {
+        return get(id).events();
+    }
+
+    private TrackedOperation get(String id) throws RequestRefusedException {
+        return find(id).orElseThrow(() -> new RequestRefusedException(
+                Reason.NOT_FOUND,
+                Notice.of("Operation " + id + " was not found on this node.").withNext(NextCommands.LIST_OPERATIONS)));
+    }
+
+    private synchronized Optional<TrackedOperation> find(String id) {
+        return latestFirst.stream().filter(tracked -> tracked.hasId(id)).findFirst();
+    }
+
+    // The worker thread
+
+    private void runWorker() {
         try {
             while (true) {
-                pulse.recordProgress();
-                Optional<Accepted> next = takeNext();
+                heartbeat.recordProgress();
+                Optional<TrackedOperation> next = takeScheduled();
                 if (next.isPresent()) {
-                    perform(next.get());
+                    execute(next.get());
                 } else if (isClosed()) {
                     return;
                 } else {
-                    finishPendingWork();
+                    processPendingWork();
                 }
-                PendingWork left = pendingWork();
-                news.await(
-                        left instanceof PendingWork.None
-                                        || (left instanceof PendingWork.Maintenance
-                                                && deps.node().get().isPresent())
-                                ? LOOK_EVERY
-                                : LOOK_AGAIN_SOON);
+                wakeUp.await(isIdle() ? IDLE_RECOVERY_INTERVAL : ACTIVE_RECOVERY_INTERVAL);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
 
-    private synchronized Optional<Accepted> takeNext() {
-        Optional<Accepted> next = toBegin;
-        toBegin = Optional.empty();
+    private boolean isIdle() {
+        PendingWork pending = pendingWork();
+        return pending instanceof PendingWork.None
+                || (pending instanceof PendingWork.Maintenance
+                        && localEtcd.node().isPresent());
+    }
+
+    private synchronized Optional<TrackedOperation> takeScheduled() {
+        Optional<TrackedOperation> next = Optional.ofNullable(scheduled);
+        scheduled = null;
         return next;
     }
 
@@ -446,197 +517,213 @@ public final class Operations implements AutoCloseable {
         return closed;
     }
 
-    private void perform(Accepted accepted) throws InterruptedException {
-        Operation operation = accepted.operation().orElseThrow();
+    private void execute(TrackedOperation tracked) throws InterruptedException {
+        Operation operation = Objects.requireNonNull(tracked.operation());
         OperationRequest request = operation.run.request();
         try {
-            OperationResult result = carryOut(operation);
-            replaceAgain = result.unfinished() && request.kind().createsNewMember()
-                    ? Optional.of(time.after(REPLACE_AGAIN))
-                    : Optional.empty();
+            OperationResult result = runOperation(operation);
+            nextResume = result.unfinished() && request.kind().createsNewMember() ? time.after(RESUME_DELAY) : null;
             if (operation.run.checkpoint().holdDownReason() != null) {
-                // Before the caller gets the result, so that the start that it advises is accepted.
-                finishPendingWork();
+                // Must precede the result, so that the start that the result recommends is accepted.
+                processPendingWork();
             } else if (result.unfinished()) {
-                found(new PendingWork.Cleanup(
-                        "operation " + operation.run.id() + " is not finished: " + result.message()));
-            } else if (result.state() == OperationState.SUCCEEDED && changesWhatIsPending(request)) {
-                finishPendingWork();
+                setPendingWork(new PendingWork.Cleanup(
+                        result.notice().asCauseOf("Operation " + operation.run.id() + " is not finished.")));
+            } else if (result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) {
+                processPendingWork();
             }
-            accepted.events().complete(result);
+            tracked.events().complete(result);
         } finally {
             synchronized (this) {
-                // The next one may have been accepted already.
-                current = current.filter(running -> !running.equals(accepted));
+                // The next operation may already have been accepted.
+                if (tracked.equals(current)) {
+                    current = null;
+                }
             }
         }
     }
 
-    /**
-     * Whether a successful request may change what is pending. A dry run does not, so its caller need not wait for a
-     * member that is not back.
-     */
-    private static boolean changesWhatIsPending(OperationRequest done) {
-        OperationKind kind = done.kind();
-        return !done.dryRun() && (kind == OperationKind.START || kind.needsExplicitStart() || kind.createsNewMember());
+    /** A dry run changes nothing, so its caller does not have to wait for a pass of crash recovery. */
+    private static boolean canChangePendingWork(OperationRequest request) {
+        OperationKind kind = request.kind();
+        return !request.dryRun()
+                && (kind == OperationKind.START || kind.needsExplicitStart() || kind.createsNewMember());
     }
 
-    private static OperationResult carryOut(Operation operation) throws InterruptedException {
+    private static OperationResult runOperation(Operation operation) throws InterruptedException {
         try {
             return operation.run.request().dryRun() ? operation.dryRun() : operation.run();
         } catch (RuntimeException e) {
-            log.error("operation {} failed with an internal error", operation.run.id(), e);
-            return OperationResult.unfinished(Notice.of("an internal error ended it; see the agent's log: " + e));
+            log.error("Operation {} failed with an internal error", operation.run.id(), e);
+            return OperationResult.unfinished(
+                    internalError(operation.run.request().kind().displayName(), e));
         }
     }
 
-    private void finishPendingWork() throws InterruptedException {
-        PendingWork left;
+    private static Notice internalError(String activity, RuntimeException e) {
+        return Notice.of(activity + " failed with an internal error.")
+                .withDetail(e.toString())
+                .withNext(NextCommands.AGENT_LOG);
+    }
+
+    private void processPendingWork() throws InterruptedException {
+        PendingWork pending;
         try {
-            Optional<OperationCheckpoint> replacement = unfinishedReplacement();
+            Optional<OperationCheckpoint> replacement = findCommittedReplacement();
             if (replacement.isPresent()) {
-                if (replaceAgain.filter(moment -> !moment.isExpired()).isEmpty()) {
-                    resumeRecovery(replacement.get());
+                if (isDue(nextResume)) {
+                    resumeReplacement(replacement.get());
                 }
                 return;
             }
-            left = crashRecovery.reconcile(deps.node().get());
-            endInterrupted(left);
+            pending = crashRecovery.reconcile(localEtcd.node().orElse(null));
+            completeInterruptedOperations(pending);
         } catch (RuntimeException e) {
-            log.error("crash recovery failed with an internal error", e);
-            left = new PendingWork.Cleanup("an internal error; see the agent's log: " + e);
+            log.error("Crash recovery failed with an internal error", e);
+            pending = new PendingWork.Cleanup(internalError("Crash recovery", e));
         }
-        tell(left);
-        found(left);
+        logPendingWork(pending);
+        setPendingWork(pending);
     }
 
-    private synchronized void found(PendingWork left) {
-        pending = left;
+    private static boolean isDue(@Nullable Deadline deadline) {
+        return deadline == null || deadline.isExpired();
+    }
+
+    private synchronized void setPendingWork(PendingWork pending) {
+        pendingWork = pending;
         pendingWorkChecked = true;
     }
 
-    private Optional<OperationCheckpoint> unfinishedReplacement() {
+    private Optional<OperationCheckpoint> findCommittedReplacement() {
         try {
-            return deps.journal().read().filter(OperationCheckpoint::isCommittedReplacement);
-        } catch (OperationStoreException e) {
-            // Crash recovery reports that.
+            return coordination.store().read().filter(OperationCheckpoint::isCommittedReplacement);
+        } catch (OperationStoreException ignored) {
+            // Crash recovery reports the error.
             return Optional.empty();
         }
     }
 
-    /** Continues an interrupted recovery under its old ID, so that its followers see the rest of it. */
-    private void resumeRecovery(OperationCheckpoint entry) {
-        Optional<PendingWork> waits = crashRecovery.prepareResume(entry);
-        if (waits.isPresent()) {
-            replaceAgain = Optional.of(time.after(REPLACE_AGAIN));
-            tell(waits.get());
-            found(waits.get());
+    /** Resumes a replacement under its original ID, so that its subscribers receive the remaining events. */
+    private void resumeReplacement(OperationCheckpoint checkpoint) {
+        Optional<PendingWork> blocker = crashRecovery.prepareResume(checkpoint);
+        if (blocker.isPresent()) {
+            nextResume = time.after(RESUME_DELAY);
+            logPendingWork(blocker.get());
+            setPendingWork(blocker.get());
             return;
         }
-        // From here on no request is accepted. One that was accepted while this looked for a quorum comes first.
-        found(new PendingWork.Cleanup("recovery " + entry.operationId() + " is being resumed"));
+        // This blocks new requests. One that was accepted during the check above takes precedence.
+        setPendingWork(new PendingWork.Cleanup(
+                checkpoint.kind().displayName() + " " + checkpoint.operationId() + " is being resumed."));
         if (current().isPresent()) {
             return;
         }
-        Optional<Accepted> before = known(entry.operationId());
-        LocalNode dead = procedures.getResumable(entry.kind()).resumedNode(entry);
-        OperationEvents events = before.map(Accepted::events)
-                .orElseGet(() -> new OperationEvents(entry, dead.memberName(), pulse, time));
-        if (before.isEmpty()) {
-            history.add(events, Optional.empty());
+        TrackedOperation existing = find(checkpoint.operationId()).orElse(null);
+        LocalNode node = procedures.getResumable(checkpoint.kind()).resumedNode(checkpoint);
+        OperationEvents events;
+        if (existing == null) {
+            events = new OperationEvents(checkpoint, node.memberName(), heartbeat, time);
+            history.add(events, null);
+        } else {
+            events = existing.events();
         }
-        if (before.flatMap(Accepted::operation).isEmpty()) {
-            events.subscribe(listeners.apply(entry.kind()));
+        if (existing == null || existing.operation() == null) {
+            events.subscribe(listenerFactory.apply(checkpoint.kind()));
         }
-        OperationRequest request = OperationRequest.of(entry.kind()).withOverrides(entry.overrides());
-        OperationRun run = new OperationRun(entry, request, Duration.ZERO, dead, events, deps);
-        Accepted resumed = new Accepted(events, before.flatMap(Accepted::key), Optional.of(operation(run)));
-        remember(resumed);
-        begin(resumed);
+        OperationRequest request = OperationRequest.of(checkpoint.kind()).withOverrides(checkpoint.overrides());
+        Operation operation = createOperation(checkpoint, request, Duration.ZERO, node, events);
+        TrackedOperation resumed = new TrackedOperation(events, existing == null ? null : existing.key(), operation);
+        setCurrent(resumed);
+        schedule(resumed);
     }
 
-    /** Ends the operations that a restart of the agent interrupted, so that their followers learn the outcome. */
-    private void endInterrupted(PendingWork left) {
-        List<Accepted> interrupted;
+    /** Publishes the outcome of the operations that an agent restart interrupted. */
+    private void completeInterruptedOperations(PendingWork pending) {
+        List<TrackedOperation> interrupted;
         synchronized (this) {
-            interrupted = newestFirst.stream()
-                    .filter(known ->
-                            known.operation().isEmpty() && known.events().isRunning())
+            interrupted = latestFirst.stream()
+                    .filter(tracked ->
+                            tracked.operation() == null && tracked.events().isRunning())
                     .toList();
         }
         if (interrupted.isEmpty()) {
             return;
         }
-        Optional<OperationCheckpoint> entry;
+        OperationCheckpoint checkpoint;
         try {
-            entry = deps.journal().read();
-        } catch (OperationStoreException e) {
-            // Crash recovery reports that. Until the journal can be read, nobody knows.
+            checkpoint = coordination.store().read().orElse(null);
+        } catch (OperationStoreException ignored) {
+            // Crash recovery reports the error. The outcome is unknown until the checkpoint is readable.
             return;
         }
-        for (Accepted known : interrupted) {
-            known.events().complete(OperationHistory.resultAfterAgentRestart(known.view(), entry, left));
+        for (TrackedOperation tracked : interrupted) {
+            tracked.events().complete(OperationHistory.resultAfterAgentRestart(tracked.view(), checkpoint, pending));
         }
     }
 
-    /** Logs what is left, but not at every look, because the text contains times that change each time. */
-    private void tell(PendingWork left) {
-        if (left instanceof PendingWork.None) {
-            tellAgain = Optional.empty();
-        } else if (!hasCheckedPendingWork() && !(left instanceof PendingWork.Maintenance)) {
-            // This agent has just started and its member has not answered yet; the next look is soon.
+    /** Logs at a fixed interval instead of on change, because the message contains durations that always change. */
+    private void logPendingWork(PendingWork pending) {
+        if (pending instanceof PendingWork.None) {
+            nextPendingWorkLog = null;
             return;
-        } else if (tellAgain.filter(moment -> !moment.isExpired()).isEmpty()) {
-            tellAgain = Optional.of(time.after(TELL_AGAIN));
-            log.warn("{}", left.words());
+        }
+        // The first pass usually runs before the member has responded, and the next one follows shortly.
+        boolean startingUp = !hasCheckedPendingWork() && !(pending instanceof PendingWork.Maintenance);
+        if (!startingUp && isDue(nextPendingWorkLog)) {
+            nextPendingWorkLog = time.after(PENDING_WORK_LOG_INTERVAL);
+            log.warn("{}", pending.notice().text());
         }
     }
 
-    // ---- the end of the agent ----
+    // Shutdown
 
     /**
-     * Accepts no more requests. An operation that has not stopped anything yet is cancelled and undone. Any other gets
-     * a few seconds to end. If it does not, etcd is started, unless it must stay down.
+     * Stops accepting requests, and cancels and undoes an uncommitted operation. A committed operation gets a few
+     * seconds to finish. If it does not, etcd is started unless it must stay down.
      */
     @Override
     public void close() {
-        Optional<Accepted> running;
-        Optional<Time.Worker> working;
+        TrackedOperation tracked;
+        Time.Worker workerToJoin;
         synchronized (this) {
             closed = true;
-            running = current;
-            working = worker;
+            tracked = current;
+            workerToJoin = worker;
         }
-        news.raise();
-        boolean onlyForward = running.flatMap(Accepted::operation)
-                .filter(operation -> !operation.run.cancel())
-                .isPresent();
-        // The operation waits for the host to go down, and the host waits for this agent to exit.
-        boolean hostGoesDown = running.filter(accepted -> accepted.view().phase() == Phase.HOOK)
-                .flatMap(Accepted::operation)
-                .filter(operation ->
-                        OperationRequest.isRebootHook(operation.run.request().hook()))
-                .isPresent();
-        if (!hostGoesDown
-                && !hasEnded(working)
-                && onlyForward
-                && wantsEtcdUp(running.orElseThrow().view())) {
-            try {
-                deps.starter().startOrFail();
-                log.warn("this agent exits in the middle of an operation; etcd was told to start, and the agent"
-                        + " verifies that when it starts again");
-            } catch (UnitException e) {
-                log.error(
-                        "this agent exits in the middle of an operation, and etcd could not be started: {}",
-                        e.getMessage());
-            }
+        wakeUp.raise();
+        Operation operation = tracked == null ? null : tracked.operation();
+        if (operation == null) {
+            awaitTermination(workerToJoin);
+        } else {
+            abandon(operation.run, workerToJoin);
         }
         history.close();
     }
 
-    private static boolean hasEnded(Optional<Time.Worker> worker) {
+    private void abandon(OperationRun run, Time.@Nullable Worker workerToJoin) {
+        boolean committed = !run.cancel();
+        boolean rebooting = run.events().view().phase() == Phase.HOOK
+                && OperationRequest.isRebootHook(run.request().hook());
+        if (rebooting) {
+            // Do not wait: the operation is waiting for the shutdown, and the shutdown is waiting for the agent.
+            return;
+        }
+        boolean finished = awaitTermination(workerToJoin);
+        if (!finished && committed && shouldStartEtcdOnShutdown(run.events().view())) {
+            try {
+                starter.startOrFail();
+                log.warn(
+                        "Shutting down during an operation. etcd is starting, and the agent will verify it after its own restart.");
+            } catch (UnitException e) {
+                log.error("Shutting down during an operation, and etcd cannot be started: {}", e.getMessage());
+            }
+        }
+    }
+
+    private static boolean awaitTermination(Time.@Nullable Worker worker) {
         try {
-            return worker.isEmpty() || worker.get().join(UNDO_TIMEOUT);
+            return worker == null || worker.join(SHUTDOWN_TIMEOUT);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return false;
@@ -644,13 +731,12 @@ public final class Operations implements AutoCloseable {
     }
 
     /**
-     * Whether to start etcd if the agent exits during this operation. Not while an operator's step works on etcd, nor
-     * if etcd must stay down: the next process of the agent takes care of that. Nor for a defragmentation, which never
-     * stops etcd.
+     * Returns whether to start etcd if the agent exits during the operation. A running hook and a stop that must remain
+     * in effect are left to the next agent process, and a defragmentation never stops etcd.
      */
-    private static boolean wantsEtcdUp(OperationView view) {
+    private static boolean shouldStartEtcdOnShutdown(OperationView view) {
         OperationKind kind = view.kind();
-        boolean stopsForGood = kind == OperationKind.STOP || kind.createsNewMember();
-        return PhaseRules.hasReachedStart(kind, view.phase()) || (view.phase() == Phase.STOP && !stopsForGood);
+        boolean staysDown = kind == OperationKind.STOP || kind.createsNewMember();
+        return PhaseRules.hasReachedStart(kind, view.phase()) || (view.phase() == Phase.STOP && !staysDown);
     }
 }

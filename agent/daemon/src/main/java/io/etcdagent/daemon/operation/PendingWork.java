@@ -1,40 +1,57 @@
 package io.etcdagent.daemon.operation;
 
-/** What is still to be finished on this node while no operation runs. */
+import io.etcdagent.protocol.Notice;
+import java.util.Optional;
+
+/** What remains to be done on this node while no operation is running. It determines which requests are accepted. */
 public sealed interface PendingWork {
 
-    /** One line for an operator; empty if nothing is pending. */
-    String words();
+    Notice notice();
 
-    /** Nothing is pending: every request is accepted. */
+    /** Returns the notice as one line, or empty if nothing is pending. */
+    default Optional<String> message() {
+        return this instanceof None ? Optional.empty() : Optional.of(notice().text());
+    }
+
+    /** Nothing is pending. All requests are accepted. */
     record None() implements PendingWork {
         @Override
-        public String words() {
-            return "";
+        public Notice notice() {
+            return Notice.of("No work is pending.");
         }
     }
 
     /**
-     * The member has not answered since the agent started, which usually lasts a second; only a recovery or a rebuild
-     * is accepted.
+     * The local member has not responded since the agent started, which usually takes a second. Only a recovery or a
+     * rebuild is accepted.
      */
     record MemberUnknown() implements PendingWork {
         @Override
-        public String words() {
-            return "this agent does not know its own member yet";
+        public Notice notice() {
+            return Notice.of("The local etcd has not responded yet, so its member ID is unknown.");
         }
     }
 
-    /** Something is being finished, or cannot be finished yet; until then no request is accepted. */
-    record Cleanup(String words) implements PendingWork {}
+    /** An operation is being cleaned up, or its cleanup is blocked. No request is accepted. */
+    record Cleanup(Notice notice) implements PendingWork {
+        Cleanup(String summary) {
+            this(Notice.of(summary));
+        }
+    }
 
     /**
-     * The member is not healthy after an operation, or its recovery waits for a quorum. The agent keeps trying, and
-     * accepts only a recovery or a rebuild.
+     * The member is unhealthy after an operation, or its recovery is waiting for a quorum. The agent keeps retrying.
+     * Only a recovery or a rebuild is accepted.
      */
-    record MemberUnhealthy(String words) implements PendingWork {}
+    record MemberUnhealthy(Notice notice) implements PendingWork {
+        public MemberUnhealthy(String summary) {
+            this(Notice.of(summary));
+        }
+    }
 
-    /** An explicit stop or a harmful start keeps the member down, or a reboot may; only a start, a recovery or a rebuild is
-     * accepted. */
-    record Maintenance(String words) implements PendingWork {}
+    /**
+     * The member is stopped for maintenance, holds the reboot lock, or is held down because starting it is unsafe. Only
+     * a start, a recovery or a rebuild is accepted.
+     */
+    record Maintenance(Notice notice) implements PendingWork {}
 }

@@ -13,7 +13,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
-import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** The registry of procedures, with exactly one for each {@link OperationKind}. */
 public final class Procedures {
@@ -25,15 +25,39 @@ public final class Procedures {
      *
      * @throws IllegalArgumentException if a kind has no procedure, or more than one
      */
-    public Procedures(Dependencies deps, List<Procedure> additional) {
-        Set<GateId> stopGates = Gate.overridable(StopGates.GATES);
-        Set<GateId> restartGates = GateCheck.overridableWithStartGates(stopGates);
-        Optional<OperationGates> gates = Optional.of(deps.gates());
-        register(new BuiltIn(OperationKind.RESTART, deps.node(), restartGates, gates, RestartOperation::new));
-        register(new BuiltIn(OperationKind.REBOOT_LOCK, deps.node(), restartGates, gates, RebootLockOperation::new));
-        register(new BuiltIn(OperationKind.STOP, deps.node(), stopGates, gates, StopOperation::new));
-        register(new BuiltIn(
-                OperationKind.START, deps.node(), StartGates.overridable(), Optional.empty(), StartOperation::new));
+    public Procedures(
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            MemberLifecycle lifecycle,
+            GateCheck gates,
+            HookRunner hookRunner,
+            List<Procedure> additional) {
+        Set<GateId> stopOverrides = Gate.overridable(StopGates.GATES);
+        Set<GateId> restartOverrides = GateCheck.overridableWithStartGates(stopOverrides);
+        register(new BuiltInProcedure(
+                OperationKind.RESTART,
+                localEtcd,
+                restartOverrides,
+                gates,
+                run -> new RestartOperation(run, gates, lifecycle, hookRunner)));
+        register(new BuiltInProcedure(
+                OperationKind.REBOOT_LOCK,
+                localEtcd,
+                restartOverrides,
+                gates,
+                run -> new RebootLockOperation(run, gates, lifecycle)));
+        register(new BuiltInProcedure(
+                OperationKind.STOP,
+                localEtcd,
+                stopOverrides,
+                gates,
+                run -> new StopOperation(run, gates, localEtcd, lifecycle)));
+        register(new BuiltInProcedure(
+                OperationKind.START,
+                localEtcd,
+                StartGates.overridable(),
+                null,
+                run -> new StartOperation(run, localEtcd.unit(), observer, lifecycle)));
         additional.forEach(this::register);
         if (!byKind.keySet().equals(EnumSet.allOf(OperationKind.class))) {
             throw new IllegalArgumentException("Procedures are registered only for " + byKind.keySet());
@@ -58,17 +82,22 @@ public final class Procedures {
         return (ResumableProcedure) get(kind);
     }
 
-    private record BuiltIn(
+    private record BuiltInProcedure(
             OperationKind kind,
-            Supplier<Optional<LocalNode>> node,
+            LocalEtcd localEtcd,
             Set<GateId> overridableGates,
-            Optional<OperationGates> admissionGates,
+            @Nullable OperationGates gates,
             Function<OperationRun, Operation> factory)
             implements Procedure {
 
         @Override
         public Optional<LocalNode> localNode() {
-            return node.get();
+            return localEtcd.node();
+        }
+
+        @Override
+        public Optional<OperationGates> admissionGates() {
+            return Optional.ofNullable(gates);
         }
 
         @Override

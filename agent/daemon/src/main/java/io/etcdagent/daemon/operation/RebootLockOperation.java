@@ -1,21 +1,26 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 
 /**
- * Lets other tools reboot this host: writes its record like a {@link StopOperation}, and leaves it to the reboot to
- * stop etcd. {@link CrashRecovery} ends it after the boot, and a {@link StartOperation} at any time.
+ * Lets another tool reboot this host. Writes a disruption record like a {@link StopOperation}, but leaves stopping etcd
+ * to the reboot. {@link CrashRecovery} releases the lock after the boot, and a {@link StartOperation} releases it at any
+ * time.
  *
- * <p>It never asks systemd to start or stop anything, because systemd refuses that once the host is going down, and
- * that is when etcd-agent-reboot-lock.service requests the lock.
+ * <p>Never asks systemd to start or stop a unit: etcd-agent-reboot-lock.service requests the lock during shutdown, when
+ * systemd rejects such jobs.
  */
 final class RebootLockOperation extends Operation {
 
-    private final SafeStop stop = new SafeStop(run);
+    private final OperationGates gates;
+    private final SafeStop stop;
 
-    RebootLockOperation(OperationRun run) {
+    RebootLockOperation(OperationRun run, OperationGates gates, MemberLifecycle lifecycle) {
         super(run);
+        this.gates = gates;
+        this.stop = lifecycle.newStop(run, gates);
     }
 
     @Override
@@ -26,18 +31,22 @@ final class RebootLockOperation extends Operation {
             stop.transferLeadership();
             stop.writeRecord();
             stop.recheckAndCommit();
-            // Written to the journal before the caller gets an answer, because the agent must find it there after the
-            // reboot.
+            // Checkpointed before the caller is notified, because the agent must find the lock after the reboot.
             run.enterPhase(Phase.HOOK, "the host may be rebooted");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
-                    "you can reboot the host of " + run.node().label()
-                            + " now; no other member is stopped until it is back; if you do not reboot it:"
-                            + " etcd-agentctl reboot-lock release");
+                    Notice.of("The host of " + run.node().label() + " can be rebooted now.")
+                            .withDetail("No other member can be stopped until this one is healthy after the reboot.")
+                            .withNext(NextCommands.RELEASE_REBOOT_LOCK));
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
             stop.releaseLock();
         }
+    }
+
+    @Override
+    protected OperationResult dryRun() {
+        return dryRun(gates);
     }
 }

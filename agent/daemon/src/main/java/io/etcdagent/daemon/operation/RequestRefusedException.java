@@ -5,86 +5,84 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem.ConflictView;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
-/** A request was refused before anything began. The message tells operators why. */
+/** Thrown when a request is refused before it has had any effect. */
 public final class RequestRefusedException extends Exception {
 
     private static final long serialVersionUID = 1;
 
-    /** The kind of reason. */
     public enum Reason {
-        /** A gate is closed. */
+        /** At least one gate failed. */
         GATE,
-        /** Another operation or rollout is in the way, or left something that must be finished first. */
+        /** Another operation or rollout is active, or has left pending work. */
         CONFLICT,
-        /** This agent cannot do that, or it is never possible. */
+        /** The request is invalid, or this agent does not support it. */
         UNSUPPORTED,
-        /** The agent does not know enough yet, cannot ask etcd, or is shutting down. */
+        /** The agent is starting or shutting down, or cannot reach etcd. */
         NOT_READY,
-        /** There is no such operation or rollout. */
+        /** The operation or rollout does not exist. */
         NOT_FOUND,
-        /** The idempotency key belongs to another request. */
+        /** The idempotency key was used for a different request. */
         KEY_REUSED
     }
 
     private final Reason reason;
     private final transient Notice notice;
-    private final transient Optional<ConflictView> conflict;
+    private final transient @Nullable ConflictView conflict;
     private final transient List<GateView> failedGates;
 
     private RequestRefusedException(
-            Reason reason, Notice notice, Optional<ConflictView> conflict, List<GateView> failedGates) {
-        super(notice.text());
+            Reason reason, Notice notice, @Nullable ConflictView conflict, List<GateView> failedGates) {
         this.reason = reason;
         this.notice = notice;
         this.conflict = conflict;
         this.failedGates = failedGates;
     }
 
-    public RequestRefusedException(Reason reason, String words) {
-        this(reason, Notice.of(words));
+    public RequestRefusedException(Reason reason, String summary) {
+        this(reason, Notice.of(summary));
     }
 
     public RequestRefusedException(Reason reason, Notice notice) {
-        this(reason, notice, Optional.empty(), List.of());
+        this(reason, notice, null, List.of());
     }
 
-    /** Refused because of this operation or rollout. */
-    public RequestRefusedException(Reason reason, String words, ConflictView conflict) {
-        this(reason, Notice.of(words), conflict);
+    public RequestRefusedException(Reason reason, String summary, ConflictView conflict) {
+        this(reason, Notice.of(summary), conflict);
     }
 
     public RequestRefusedException(Reason reason, Notice notice, ConflictView conflict) {
-        this(reason, notice, Optional.of(conflict), List.of());
+        this(reason, notice, conflict, List.of());
     }
 
-    /** Refused by these gates. */
-    public RequestRefusedException(String words, List<GateView> failedGates) {
-        this(Notice.of(words), failedGates);
+    public RequestRefusedException(String summary, List<GateView> failedGates) {
+        this(Notice.of(summary), failedGates);
     }
 
     public RequestRefusedException(Notice notice, List<GateView> failedGates) {
-        this(Reason.GATE, notice, Optional.empty(), failedGates);
+        this(Reason.GATE, notice, null, failedGates);
+    }
+
+    @Override
+    public String getMessage() {
+        return notice.text();
     }
 
     public Reason reason() {
         return reason;
     }
 
-    public String words() {
-        return notice.text();
-    }
-
     public Notice notice() {
         return notice;
     }
 
-    /** The operation or rollout that is in the way, if there is one. */
+    /** Returns the conflicting operation or rollout, if there is one. */
     public Optional<ConflictView> conflict() {
-        return conflict;
+        return Optional.ofNullable(conflict);
     }
 
-    /** The gates that refused it; empty if it was something else. */
+    /** Returns the failed gates, which is empty unless the reason is {@link Reason#GATE}. */
     public List<GateView> failedGates() {
         return failedGates;
     }

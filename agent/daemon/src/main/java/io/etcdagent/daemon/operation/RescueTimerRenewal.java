@@ -5,77 +5,76 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import java.time.Duration;
-import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Arms the rescue timer again every minute, so that it does not elapse while the agent is alive and at work. */
+/** Re-arms the rescue timer every minute, so that it does not elapse while the agent is making progress. */
 public final class RescueTimerRenewal {
 
     private static final Logger log = LoggerFactory.getLogger(RescueTimerRenewal.class);
-    private static final Duration EVERY = Duration.ofMinutes(1);
-    private static final Duration AFTER_FAILURE = Duration.ofSeconds(10);
+    private static final Duration RENEWAL_INTERVAL = Duration.ofMinutes(1);
+    private static final Duration RETRY_DELAY = Duration.ofSeconds(10);
 
     private final EtcdUnit unit;
     private final Time time;
-    private Optional<Deadline> next = Optional.empty();
+
+    /** Null while the renewal is not started. */
+    private @Nullable Deadline nextRenewal;
 
     RescueTimerRenewal(EtcdUnit unit, Time time) {
         this.unit = unit;
         this.time = time;
     }
 
-    /** Notes that the caller is arming the timer. */
+    /** Starts the renewal for a timer that the caller arms itself. */
     void markArmed() {
-        next = Optional.of(time.after(EVERY));
+        nextRenewal = time.after(RENEWAL_INTERVAL);
     }
 
-    /** Arms the timer now, even if it is armed already. */
+    /** Arms the timer now, even if it is already armed. */
     public void arm() {
         markArmed();
         try {
             unit.rescueTimer().arm();
         } catch (UnitException e) {
-            next = Optional.of(time.after(AFTER_FAILURE));
-            log.warn("the rescue timer could not be armed again: {}", e.getMessage());
+            nextRenewal = time.after(RETRY_DELAY);
+            log.warn("Cannot re-arm the rescue timer: {}", e.getMessage());
         }
     }
 
-    /** Arms the timer unless this renewal has begun already. {@link #renewIfDue} then keeps it armed. */
+    /** Arms the timer and starts the renewal, unless it is already started. */
     public void ensureStarted() {
-        if (next.isEmpty()) {
+        if (nextRenewal == null) {
             arm();
         }
     }
 
-    /** Arms the timer again if a minute has passed. Does nothing before the renewal has begun. */
+    /** Re-arms the timer if the renewal is started and due. */
     public void renewIfDue() {
-        if (next.filter(Deadline::isExpired).isPresent()) {
+        if (nextRenewal != null && nextRenewal.isExpired()) {
             arm();
         }
     }
 
-    /** Ends the renewal, so that the next {@link #ensureStarted} arms the timer again. */
-    void reset() {
-        next = Optional.empty();
+    /** Stops the renewal without disarming the timer. */
+    public void reset() {
+        nextRenewal = null;
     }
 
-    /** Disarms the timer if this renewal has begun. */
-    void disarmIfStarted() {
-        if (next.isPresent()) {
+    public void disarmIfStarted() {
+        if (nextRenewal != null) {
             disarm();
         }
     }
 
-    /** Disarms the timer if possible. If it stays armed, it only starts an etcd that is already running. */
+    /** Stops the renewal and tries to disarm the timer. A timer left armed only starts an already running etcd. */
     public void disarm() {
         reset();
         try {
             unit.rescueTimer().disarm();
         } catch (UnitException e) {
-            log.warn(
-                    "the rescue timer could not be disarmed, which is harmless while etcd is running: {}",
-                    e.getMessage());
+            log.warn("Cannot disarm the rescue timer (harmless while etcd is running): {}", e.getMessage());
         }
     }
 }

@@ -5,349 +5,359 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
-import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The steps with which an operation stops its member, in the order of the methods below. Every operation that needs the
- * restart lock uses them, so that none bypasses a gate.
+ * The steps by which an operation stops the local member, in the order of the methods below. Every operation that takes
+ * the restart lock uses them, so that none can bypass a gate.
  *
- * <p>Up to {@link #recheckAndCommit} everything can be undone, and any failure leaves the member as it was.
+ * <p>Every step up to {@link #recheckAndCommit} can be undone, and a failure leaves the member unchanged.
  */
 public final class SafeStop {
 
     private static final Logger log = LoggerFactory.getLogger(SafeStop.class);
 
-    /** As long as systemd waits by default before it kills (TimeoutStopSec, systemd.service(5)). */
+    /** Matches systemd's default for TimeoutStopSec=, see systemd.service(5). */
     public static final Duration STOP_TIMEOUT = Duration.ofSeconds(90);
 
-    /**
-     * How long the last check of the gates remains valid. A host that was paused for longer has to check them again.
-     */
-    private static final Duration EVIDENCE_LASTS = Duration.ofSeconds(10);
+    /** How long the final gate check is valid. It can expire if the host is suspended. */
+    private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
-    private static final Duration LOOK_AGAIN = Duration.ofMillis(250);
-
+    private static final Duration GATE_POLL_INTERVAL = Duration.ofMillis(250);
+    private static final Duration LEADER_POLL_INTERVAL = Duration.ofMillis(20);
     private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(1);
-    private static final Duration ASK_LEADER_AGAIN = Duration.ofMillis(20);
 
     private final OperationRun run;
-    private final Dependencies deps;
-    private final OperationGates operationGates;
+    private final OperationGates gates;
+    private final RestartLock lock;
+    private final LocalEtcd localEtcd;
+    private final EtcdStarter starter;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
 
-    private Optional<RestartLock.Claim> lock = Optional.empty();
+    private RestartLock.@Nullable Claim claim;
 
-    /** By when etcd must be stopped, if a rescue timer was armed. */
-    private Optional<Deadline> stopBy = Optional.empty();
+    /** When etcd must be stopped at the latest; null unless the rescue timer was armed. */
+    private @Nullable Deadline stopDeadline;
 
-    private Optional<Deadline> evidenceUntil = Optional.empty();
+    /** When the latest gate check expires. */
+    private @Nullable Deadline checkDeadline;
 
-    SafeStop(OperationRun run) {
-        this(run, run.deps().gates());
-    }
-
-    public SafeStop(OperationRun run, OperationGates operationGates) {
-        this.operationGates = operationGates;
+    SafeStop(
+            OperationRun run,
+            OperationGates gates,
+            RestartLock lock,
+            LocalEtcd localEtcd,
+            EtcdStarter starter,
+            ClusterObserver observer,
+            EtcdConnections connections) {
         this.run = run;
-        this.deps = run.deps();
+        this.gates = gates;
+        this.lock = lock;
+        this.localEtcd = localEtcd;
+        this.starter = starter;
+        this.observer = observer;
+        this.connections = connections;
     }
 
-    /** Joins the queue for the restart lock, and returns when this operation holds it. */
+    /** Joins the queue for the restart lock and blocks until this operation holds it. */
     public void acquireLock() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.QUEUE, "requesting the restart lock");
         try {
-            takeLock();
+            awaitLock();
         } catch (CoordinationException e) {
-            if (lock.isPresent()) {
-                throw OperationAbortedException.failed(e.getMessage());
+            if (claim != null) {
+                throw OperationAbortedException.failed(e);
             }
-            // Usually there is no quorum, and the gates explain that better than a call without an answer.
-            List<GateView> closed = Gate.failed(operationGates.dryRun(run.request()));
-            String words = e.getMessage() + "; " + run.nothingDone();
-            throw closed.isEmpty()
-                    ? OperationAbortedException.failed(words)
-                    : OperationAbortedException.refused(words + "; blocked by " + Gate.summary(closed), closed);
+            // The usual cause is a lost quorum, which the gates explain better than a timeout does.
+            List<GateView> failedGates = Gate.failed(gates.dryRun(run.request()));
+            throw failedGates.isEmpty()
+                    ? OperationAbortedException.failed(e)
+                    : OperationAbortedException.refused(e.getMessage(), failedGates);
         }
     }
 
-    private void takeLock() throws OperationAbortedException, CoordinationException, InterruptedException {
-        RestartLock.Claim joined = deps.lock().join(run.disruption());
-        lock = Optional.of(joined);
-        run.onCancel(joined::wake);
-        boolean held = joined.await(new RestartLock.WaitHandler() {
+    private void awaitLock() throws OperationAbortedException, CoordinationException, InterruptedException {
+        RestartLock.Claim newClaim = lock.join(run.disruption());
+        claim = newClaim;
+        run.onCancel(newClaim::wake);
+        boolean acquired = newClaim.await(new RestartLock.WaitHandler() {
             @Override
             public void onWaitingFor(KeyValue predecessor, int ahead) {
                 run.reportProgress("waiting for the restart lock, " + ahead + " ahead in the queue: "
-                        + deps.lock().describe(predecessor));
+                        + lock.describe(predecessor));
             }
 
             @Override
             public boolean isCanceled() {
-                // Called at every look at the queue. Waiting counts as progress, however long it takes.
+                // Called on every poll of the queue. Waiting counts as progress, however long it takes.
                 run.events().recordHeartbeat();
                 return run.isCanceled();
             }
         });
-        if (!held) {
+        if (!acquired) {
             throw OperationAbortedException.canceled();
         }
     }
 
-    /** Leaves the queue if this operation is in it. Whatever has to be undone must be undone before. */
-    public void releaseLock() {
-        lock.ifPresent(RestartLock.Claim::close);
-        lock = Optional.empty();
+    private RestartLock.Claim claim() {
+        return Objects.requireNonNull(claim, "The restart lock has not been acquired");
     }
 
-    /** Waits until every gate is open. Refuses when the request's patience is over. */
-    public void awaitGates() throws OperationAbortedException, InterruptedException {
-        run.enterPhase(Phase.CHECK, "checking the gates");
-        Deadline patience = deps.time().after(run.gateTimeout());
-        while (true) {
-            List<GateView> gates = operationGates.evaluateUnderLock(run, lock.orElseThrow(), false);
-            List<GateView> closed = Gate.failed(gates);
-            if (closed.isEmpty()) {
-                List<GateView> overridden = Gate.overridden(gates);
-                if (!overridden.isEmpty()) {
-                    run.reportProgress("overriding " + Gate.summary(overridden));
-                }
-                return;
-            }
-            if (run.isCanceled()) {
-                throw OperationAbortedException.canceled();
-            }
-            if (patience.isExpired()) {
-                throw refusedBy(closed);
-            }
-            run.events().reportWaiting(closed);
-            run.sleep(LOOK_AGAIN);
+    /** Releases the lock or leaves its queue, if necessary. Call {@link OperationRun#undo} first. */
+    public void releaseLock() {
+        if (claim != null) {
+            claim.close();
+            claim = null;
         }
     }
 
-    private OperationAbortedException refusedBy(List<GateView> closed) {
-        return OperationAbortedException.refused(closed);
+    /** Waits until all gates pass, and refuses the operation if its gate timeout expires first. */
+    public void awaitGates() throws OperationAbortedException, InterruptedException {
+        run.enterPhase(Phase.CHECK, "checking the gates");
+        List<GateView> results = run.poller(GATE_POLL_INTERVAL)
+                .poll(
+                        run.time().after(run.gateTimeout()),
+                        () -> gates.evaluateUnderLock(run, claim(), false),
+                        latest -> Gate.failed(latest).isEmpty() || run.isCanceled(),
+                        latest -> run.events().reportWaiting(Gate.failed(latest)));
+        List<GateView> failedGates = Gate.failed(results);
+        if (!failedGates.isEmpty()) {
+            throw run.isCanceled()
+                    ? OperationAbortedException.canceled()
+                    : OperationAbortedException.refused(failedGates);
+        }
+        List<GateView> overriddenGates = Gate.overridden(results);
+        if (!overriddenGates.isEmpty()) {
+            run.reportProgress("overriding " + Gate.summary(overriddenGates));
+        }
     }
 
     /**
-     * Transfers leadership to another voter if this member leads, so that no election is needed and no write waits.
-     * Returns when the new leader confirms it.
-     *
-     * @throws OperationAbortedException if leadership was not transferred
+     * Transfers leadership to another voter if the local member is the leader, so that the stop causes no election.
+     * Returns once the new leader confirms the transfer.
      */
     public void transferLeadership() throws OperationAbortedException, InterruptedException {
-        run.enterPhase(Phase.MOVE_LEADER, "making sure that another member leads");
-        ClusterView cluster = deps.cluster();
+        run.enterPhase(Phase.MOVE_LEADER, "checking whether leadership must be transferred");
+        ClusterView cluster = observer.observeCluster();
         run.recordBaseline(cluster);
         LocalNode node = run.node();
-        boolean leads = cluster.observation(node.member())
-                .filter(MemberObservation::isLeader)
-                .isPresent();
-        if (!leads) {
-            run.reportProgress(node.label() + " is not the leader; nothing to hand over");
+        boolean leader = cluster.observation(node.member())
+                .map(MemberObservation::isLeader)
+                .orElse(false);
+        if (!leader) {
+            run.reportProgress(node.label() + " is not the leader");
             return;
         }
-        Optional<MemberObservation> next = selectNewLeader(cluster, node.member());
-        if (next.isEmpty()) {
-            run.reportProgress("no other voter can become the leader; the outage was accepted");
+        MemberObservation target = selectNewLeader(cluster, node.member()).orElse(null);
+        if (target == null) {
+            run.reportProgress("no other voter can become the leader; continuing because an outage is allowed");
             return;
         }
-        String label = next.get().member().label();
+        String targetLabel = target.member().label();
         try {
-            deps.localMember().moveLeader(next.get().member().id(), TRANSFER_TIMEOUT);
+            localEtcd.connection().moveLeader(target.member().id(), TRANSFER_TIMEOUT);
         } catch (EtcdException e) {
-            throw OperationAbortedException.failed("leadership could not be transferred to " + label + ": "
-                    + e.getMessage() + "; "
-                    + run.nothingDone() + "; try again when the cluster is stable");
+            throw OperationAbortedException.failed(
+                    Notice.of("Cannot transfer leadership to " + targetLabel + ": " + e.getMessage())
+                            .withDetail("Retry when the cluster is stable."),
+                    e);
         }
-        awaitConfirmation(next.get());
-        run.reportProgress("leadership transferred to " + label);
+        awaitConfirmation(target);
+        run.reportProgress("leadership transferred to " + targetLabel);
     }
 
-    /** The healthy voter, other than the one to be stopped, that has applied most. */
-    static Optional<MemberObservation> selectNewLeader(ClusterView cluster, MemberId stopped) {
+    /** Returns the healthy voter with the highest applied index, excluding the member that is to be stopped. */
+    static Optional<MemberObservation> selectNewLeader(ClusterView cluster, MemberId excluded) {
         return cluster.observations().stream()
-                .filter(other -> !other.member().id().equals(stopped))
-                .filter(other -> !other.member().learner() && other.isHealthy())
-                .max(Comparator.comparingLong(other ->
-                        other.status().map(MemberStatus::raftAppliedIndex).orElse(0L)));
+                .filter(candidate -> !candidate.member().id().equals(excluded))
+                .filter(candidate -> !candidate.member().learner() && candidate.isHealthy())
+                .max(Comparator.comparingLong(candidate ->
+                        candidate.status().map(MemberStatus::raftAppliedIndex).orElse(0L)));
     }
 
-    private void awaitConfirmation(MemberObservation next) throws OperationAbortedException, InterruptedException {
-        EtcdConnection witness = deps.connections().get(next.endpoint().orElseThrow());
-        Deadline deadline = deps.time().after(TRANSFER_TIMEOUT);
-        String last = "it did not answer";
-        while (!deadline.isExpired()) {
-            try {
-                MemberId leader =
-                        witness.status(deadline.remainingAtMost(STATUS_TIMEOUT)).leader();
-                if (!leader.isNone() && !leader.equals(run.node().member())) {
-                    return;
-                }
-                last = leader.isNone()
-                        ? "it sees no leader"
-                        : "it still sees " + run.node().label() + " as the leader";
-            } catch (EtcdException e) {
-                last = e.getMessage();
-            }
-            run.sleep(ASK_LEADER_AGAIN);
+    private void awaitConfirmation(MemberObservation target) throws OperationAbortedException, InterruptedException {
+        EtcdConnection connection = connections.get(target.endpoint().orElseThrow());
+        Optional<String> error = run.poller(LEADER_POLL_INTERVAL)
+                .poll(run.time().after(TRANSFER_TIMEOUT), () -> checkLeaderChanged(connection), Optional::isEmpty);
+        if (error.isPresent()) {
+            throw OperationAbortedException.failed(
+                    target.member().label() + " did not confirm the leadership transfer within "
+                            + TRANSFER_TIMEOUT.toSeconds() + " s: " + error.get());
         }
-        throw OperationAbortedException.failed("leadership was transferred to "
-                + next.member().label()
-                + ", but that member did not confirm it within " + TRANSFER_TIMEOUT.toSeconds() + " s (" + last + "); "
-                + run.nothingDone());
     }
 
-    /** Writes the disruption record. From now on nobody else stops anything. */
+    /** Returns the error, or empty if the member reports a leader other than the local member. */
+    private Optional<String> checkLeaderChanged(EtcdConnection connection) {
+        try {
+            MemberId leader = connection.status(STATUS_TIMEOUT).leader();
+            if (leader.isNone()) {
+                return Optional.of("no leader");
+            }
+            return leader.equals(run.node().member())
+                    ? Optional.of("the leader is still " + run.node().label())
+                    : Optional.empty();
+        } catch (EtcdException e) {
+            return Optional.of(e.getMessage());
+        }
+    }
+
+    /** Writes the disruption record, which prevents all other agents from stopping their members. */
     public void writeRecord() throws OperationAbortedException {
         run.enterPhase(Phase.RECORD, "writing the disruption record");
         try {
-            run.writeRecord(lock.orElseThrow().lockKey());
+            run.writeRecord(claim().lockKey());
         } catch (CoordinationException e) {
-            throw OperationAbortedException.failed(e.getMessage());
+            throw OperationAbortedException.failed(e);
         }
     }
 
     /**
-     * Writes the record again for an operation past its point of no return, if somebody removed it: the other members
-     * must not be stopped now. Waits for the restart lock like any operation.
+     * Writes the disruption record again after it was removed from an operation that is past its point of no return.
+     * Waits for the restart lock like any other operation.
      */
     public void restoreRecord() throws OperationAbortedException, CoordinationException, InterruptedException {
         try {
-            takeLock();
-            run.writeRecord(lock.orElseThrow().lockKey());
+            awaitLock();
+            run.writeRecord(claim().lockKey());
         } finally {
             releaseLock();
         }
     }
 
     /**
-     * Makes systemd start etcd if this agent dies.
+     * Arms the timer with which systemd starts etcd if the agent dies.
      *
-     * @param stopWithin how soon etcd must be stopped: the timer counts from now, and must not elapse before
+     * @param maxStopDelay how soon etcd must be stopped, so that the timer cannot elapse before the stop
      */
-    public void armRescueTimer(Duration stopWithin) throws OperationAbortedException {
-        run.enterPhase(Phase.ARM_TIMER, deps.unit().rescueTimer().description());
+    public void armRescueTimer(Duration maxStopDelay) throws OperationAbortedException {
+        run.enterPhase(Phase.ARM_TIMER, rescueTimer().description());
         run.timerRenewal().markArmed();
-        stopBy = Optional.of(deps.time().after(stopWithin));
+        stopDeadline = run.time().after(maxStopDelay);
         try {
-            deps.unit().rescueTimer().arm();
+            rescueTimer().arm();
         } catch (UnitException e) {
-            throw OperationAbortedException.failed(
-                    "the rescue timer could not be armed, and without it nothing is stopped: " + e.getMessage());
+            throw OperationAbortedException.failed("Cannot arm the rescue timer", e);
         }
     }
 
-    /** Disarms the rescue timer: if an earlier operation left it armed, it would start an etcd that must stay down. */
+    /** Disarms a rescue timer that a previous operation may have left armed, which would start the stopped member. */
     void disarmRescueTimer() throws OperationAbortedException {
         run.enterPhase(Phase.ARM_TIMER, "disarming the rescue timer, so that etcd stays down");
         try {
-            deps.unit().rescueTimer().disarm();
+            rescueTimer().disarm();
         } catch (UnitException e) {
-            throw OperationAbortedException.failed(e.getMessage() + "; " + run.nothingDone());
+            throw OperationAbortedException.failed(e);
         }
     }
 
-    /** Checks every gate again, now that the record is written. */
+    private RescueTimer rescueTimer() {
+        return localEtcd.unit().rescueTimer();
+    }
+
+    /** Evaluates all gates again, after the disruption record was written. */
     public void recheck() throws OperationAbortedException {
-        evidenceUntil = Optional.of(deps.time().after(EVIDENCE_LASTS));
-        List<GateView> closed = Gate.failed(operationGates.evaluateUnderLock(run, lock.orElseThrow(), true));
-        if (!closed.isEmpty()) {
-            throw refusedBy(closed);
+        checkDeadline = run.time().after(MAX_CHECK_AGE);
+        List<GateView> failedGates = Gate.failed(gates.evaluateUnderLock(run, claim(), true));
+        if (!failedGates.isEmpty()) {
+            throw OperationAbortedException.refused(failedGates);
         }
     }
 
     /**
-     * Checks the gates as late as possible, and passes the point of no return. The next phase must be in the journal
-     * already, because writing it may take long on a bad disk, which may be the reason for the restart.
+     * Evaluates the gates as late as possible and passes the point of no return. The next phase must already be
+     * checkpointed, because the write can be slow on a failing disk, which may be the reason for the restart.
      */
     public void recheckAndCommit() throws OperationAbortedException {
         recheck();
-        if (stopBy.isPresent()) {
+        if (stopDeadline != null) {
             requireRescueTimer();
         }
-        if (lock.orElseThrow().isLost()) {
-            throw OperationAbortedException.failed("the restart lock may have expired; " + run.nothingDone());
+        if (claim().isLost()) {
+            throw OperationAbortedException.failed("The restart lock may have expired.");
         }
-        if (Stream.of(evidenceUntil, stopBy).flatMap(Optional::stream).anyMatch(Deadline::isExpired)) {
+        if (isExpired(checkDeadline) || isExpired(stopDeadline)) {
             throw OperationAbortedException.failed(
-                    "this host was paused, so the last checks are out of date; " + run.nothingDone() + "; try again");
+                    "The gate check is out of date because this host was paused. Retry the operation.");
         }
         run.commit();
     }
 
-    /**
-     * Makes sure that the timer is still armed, because somebody may have disarmed it. It cannot have elapsed, see
-     * {@link #stopEtcd}.
-     */
+    private static boolean isExpired(@Nullable Deadline deadline) {
+        return deadline != null && deadline.isExpired();
+    }
+
+    /** Verifies that the timer was not disarmed externally. It cannot have elapsed, see {@link #stopEtcd}. */
     private void requireRescueTimer() throws OperationAbortedException {
         try {
-            deps.unit().rescueTimer().requireArmed();
+            rescueTimer().requireArmed();
         } catch (UnitException e) {
-            throw OperationAbortedException.failed("without the rescue timer nothing is stopped: " + e.getMessage());
+            throw OperationAbortedException.failed("Cannot verify that the rescue timer is armed", e);
         }
     }
 
     /**
      * Stops etcd.
      *
-     * <p>Why an agent that freezes cannot leave etcd down: the last look ends within a minute after the timer was
-     * armed, at least four minutes before it elapses. An agent that freezes after that gives no sign of life, and
-     * systemd kills it before those four minutes are over, with every systemctl that it started (WatchdogSec= and
-     * WatchdogSignal= of etcd-agent.service; KillMode=control-group). If the whole machine was paused, timer and
-     * watchdog are due at the same moment. Should the agent still stop etcd then, it sees here that the time is over,
-     * and arms the timer again before it does anything else.
+     * <p>A frozen agent cannot leave etcd down. The final gate check ends within a minute of arming the timer, which is
+     * at least four minutes before the timer elapses. If the agent freezes after that check, systemd's watchdog kills it
+     * and its systemctl processes within those four minutes (WatchdogSec=, WatchdogSignal= and KillMode=control-group in
+     * etcd-agent.service). If the whole machine was paused, the timer and the watchdog are due at the same time. Should
+     * the agent still stop etcd, it detects the expired deadline here and immediately arms the timer again.
      *
-     * @return what went wrong, empty when etcd is down
-     * @throws OperationAbortedException if the same etcd is still running
+     * @return the failure, or empty if etcd stopped cleanly
+     * @throws OperationAbortedException if the same invocation of etcd is still running
      */
-    String stopEtcd() throws OperationAbortedException {
-        String problem = "";
+    Optional<String> stopEtcd() throws OperationAbortedException {
+        Optional<String> failure = Optional.empty();
         try {
-            deps.unit().stop(STOP_TIMEOUT);
+            localEtcd.unit().stop(STOP_TIMEOUT);
         } catch (UnitException e) {
-            log.warn("etcd of {} did not stop properly: {}", run.node().label(), e.getMessage());
-            if (takeBackStop()) {
-                throw OperationAbortedException.failed(
-                        "etcd could not be stopped and is still running: " + e.getMessage());
+            log.warn("etcd did not stop cleanly on {}: {}", run.node().label(), e.getMessage());
+            if (revertStop()) {
+                throw OperationAbortedException.failed("etcd could not be stopped and is still running", e);
             }
-            problem = "etcd did not stop properly: " + e.getMessage();
+            failure = Optional.of("etcd did not stop cleanly: " + e.getMessage());
         }
-        if (stopBy.filter(Deadline::isExpired).isPresent()) {
+        if (isExpired(stopDeadline)) {
             run.timerRenewal().arm();
         }
-        return problem;
+        return failure;
     }
 
     /**
-     * Takes back a stop that failed: starts etcd, which also cancels a stop that systemd has not carried out yet.
+     * Starts etcd after a failed stop, which also cancels a stop job that is still queued in systemd.
      *
-     * @return whether the same run of etcd continues, so that nothing was stopped
+     * @return whether the original invocation of etcd is still running
      */
-    private boolean takeBackStop() {
+    private boolean revertStop() {
         try {
-            deps.starter().startOrFail();
-            UnitState state = deps.unit().state();
-            return state.isActive()
-                    && state.invocationId()
-                            .equals(Optional.ofNullable(run.checkpoint().previousInvocationId()));
+            starter.startOrFail();
+            UnitState state = localEtcd.unit().state();
+            return state.isActive() && run.checkpoint().isPreviousInvocation(state);
         } catch (UnitException e) {
-            log.warn("{}", e.getMessage());
+            log.warn("Cannot revert the failed stop: {}", e.getMessage());
             return false;
         }
     }

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -11,55 +12,61 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Ends a {@link StopOperation}: starts etcd, verifies it, then removes the record. Its only gate is the preflight. It
- * works without a quorum, which may be missing just because this member is down. It cannot be cancelled, because then
- * the member would stay down.
+ * Reverts a {@link StopOperation}: starts etcd, verifies the member, and removes the disruption record. The preflight
+ * is its only gate. It works without a quorum, because the quorum may depend on this member. It cannot be canceled,
+ * because that would leave the member down.
  */
 final class StartOperation extends Operation {
 
     private static final Logger log = LoggerFactory.getLogger(StartOperation.class);
 
-    StartOperation(OperationRun run) {
+    private final EtcdUnit unit;
+    private final ClusterObserver observer;
+    private final MemberLifecycle lifecycle;
+
+    StartOperation(OperationRun run, EtcdUnit unit, ClusterObserver observer, MemberLifecycle lifecycle) {
         super(run);
+        this.unit = unit;
+        this.observer = observer;
+        this.lifecycle = lifecycle;
     }
 
     @Override
     protected OperationResult run() throws InterruptedException {
-        run.inheritBaseline(deps.cluster());
-        GateView gate = gate();
+        run.inheritBaseline(observer.observeCluster());
+        GateView gate = checkNextStart();
         if (!gate.passed()) {
             return OperationResult.refused(run.request().kind(), List.of(gate));
         }
         try {
-            // This finds any record of this member, regardless of who stopped it.
+            // Adopts any record of this member, regardless of the operation that wrote it.
             run.findRecord();
         } catch (CoordinationException e) {
-            log.warn("starting etcd although the disruption record cannot be read: {}", e.getMessage());
+            log.warn("Starting etcd although the disruption record is unreadable: {}", e.getMessage());
         }
-        // Written before the start: if the agent dies in between, its next process brings etcd up instead of keeping it
-        // down.
+        // Checkpointed before the start, so that an agent that crashes here starts etcd instead of keeping it down.
         run.advance(Phase.START, "starting etcd");
-        return MemberStart.startAndVerify(run, "");
+        return lifecycle.startAndVerify(run, null);
     }
 
     @Override
     protected OperationResult dryRun() {
-        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
-        return dryRunResult(List.of(gate()));
+        enterDryRun();
+        return dryRunResult(List.of(checkNextStart()));
     }
 
-    private GateView gate() {
-        GateView gate = NextStartGate.checkStart(deps.starter().runPreflight());
-        // An etcd that is running already is only verified, whatever its next start would do.
-        return !gate.passed() && isActive()
-                ? new GateView(GateId.NEXT_START, true, true, "etcd is running already.", null, false)
+    private GateView checkNextStart() {
+        GateView gate = NextStartGate.checkStart(lifecycle.starter().runPreflight());
+        // A running etcd is only verified, so the outcome of its next start is irrelevant.
+        return !gate.passed() && isUnitActive()
+                ? new GateView(GateId.NEXT_START, true, true, "etcd is already running.", null, false)
                 : gate;
     }
 
-    private boolean isActive() {
+    private boolean isUnitActive() {
         try {
-            return deps.unit().state().isActive();
-        } catch (UnitException e) {
+            return unit.state().isActive();
+        } catch (UnitException ignored) {
             return false;
         }
     }

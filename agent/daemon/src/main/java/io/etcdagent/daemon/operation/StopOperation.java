@@ -1,19 +1,29 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import java.util.Optional;
 
 /**
- * Stops etcd and keeps it down until a {@link StartOperation}. Nothing else starts etcd meanwhile, neither the rescue
- * timer nor a restarted agent. The restart lock is released: the disruption record keeps other members from being
- * stopped, and such requests are refused at once instead of waiting.
+ * Stops etcd and keeps it down until a {@link StartOperation}. Neither the rescue timer nor a restarted agent starts it
+ * in the meantime. The restart lock is released, so requests to stop other members are refused by the disruption record
+ * instead of being queued.
  */
 final class StopOperation extends Operation {
 
-    private final SafeStop stop = new SafeStop(run);
+    private final OperationGates gates;
+    private final LocalEtcd localEtcd;
+    private final MemberLifecycle lifecycle;
+    private final SafeStop stop;
 
-    StopOperation(OperationRun run) {
+    StopOperation(OperationRun run, OperationGates gates, LocalEtcd localEtcd, MemberLifecycle lifecycle) {
         super(run);
+        this.gates = gates;
+        this.localEtcd = localEtcd;
+        this.lifecycle = lifecycle;
+        this.stop = lifecycle.newStop(run, gates);
     }
 
     @Override
@@ -21,33 +31,38 @@ final class StopOperation extends Operation {
         try {
             stop.acquireLock();
             stop.awaitGates();
-            // A stop is how such problems get repaired, so they do not prevent it.
-            deps.preflight()
-                    .get()
-                    .restartBlockers()
-                    .forEach(finding -> run.reportProgress(
-                            "warning: " + finding.message() + " Before you start etcd again: " + finding.remedy()));
+            // Preflight findings are only warnings here, because the operator may be stopping etcd to fix them.
+            for (PreflightFinding finding : localEtcd.runPreflight().restartBlockers()) {
+                run.reportProgress(
+                        "warning: " + finding.message() + " Before you start etcd again: " + finding.remedy());
+            }
             stop.transferLeadership();
             run.recordInvocationId();
             stop.writeRecord();
             stop.disarmRescueTimer();
             run.enterPhase(Phase.STOP, "stopping etcd");
             stop.recheckAndCommit();
-            String problem = stop.stopEtcd();
-            if (!problem.isEmpty()) {
-                // etcd is neither down nor as it was, so nobody could work on it.
-                return MemberStart.startAndVerify(run, problem);
+            Optional<String> failure = stop.stopEtcd();
+            if (failure.isPresent()) {
+                // etcd is in an undefined state that is not safe for maintenance, so revert the stop.
+                return lifecycle.startAndVerify(run, failure.get());
             }
-            // In the journal this operation stays running until a start.
-            run.advance(Phase.HOOK, "etcd is down and stays down until it is started again");
+            // The checkpoint remains in the running state until a start replaces it.
+            run.advance(Phase.HOOK, "etcd is stopped for maintenance");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
-                    run.node().label()
-                            + " is stopped, and no other member is stopped until you start it: etcd-agentctl start");
+                    Notice.of(run.node().label() + " is stopped.")
+                            .withDetail("No other member can be stopped until this one is started.")
+                            .withNext(NextCommands.START));
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
             stop.releaseLock();
         }
+    }
+
+    @Override
+    protected OperationResult dryRun() {
+        return dryRun(gates);
     }
 }

@@ -9,7 +9,8 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
@@ -17,6 +18,7 @@ import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -53,14 +55,24 @@ public final class RolloutPlanner {
 
     private final RolloutStore store;
     private final AgentRegistry registry;
-    private final Dependencies deps;
+    private final ClusterObserver observer;
+    private final GateCheck stopGates;
+    private final Hooks hooks;
     private final Time time;
 
-    RolloutPlanner(RolloutStore store, AgentRegistry registry, Dependencies deps) {
+    RolloutPlanner(
+            RolloutStore store,
+            AgentRegistry registry,
+            ClusterObserver observer,
+            GateCheck stopGates,
+            Hooks hooks,
+            Time time) {
         this.store = store;
         this.registry = registry;
-        this.deps = deps;
-        this.time = deps.time();
+        this.observer = observer;
+        this.stopGates = stopGates;
+        this.hooks = hooks;
+        this.time = time;
     }
 
     /** Returns the gates that a rollout checks in addition to the stop gates. */
@@ -88,7 +100,7 @@ public final class RolloutPlanner {
                         describeConflict(active.get()),
                         ConflictView.of(active.get().view()));
             }
-            ClusterView cluster = deps.cluster();
+            ClusterView cluster = observer.observeCluster();
             Rollout rollout = plan(node, request, requestedBy, key, cluster);
             List<GateView> failedGates = Gate.failed(checkGates(rollout.view(), cluster));
             if (!failedGates.isEmpty()) {
@@ -112,7 +124,7 @@ public final class RolloutPlanner {
 
     /** Returns the rollout that would be started now, with the results of all gates. Writes nothing. */
     RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
-        ClusterView cluster = deps.cluster();
+        ClusterView cluster = observer.observeCluster();
         Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
         List<GateView> gates = checkGates(plan.view(), cluster);
         gates.add(checkNoOtherRollout(node));
@@ -296,7 +308,7 @@ public final class RolloutPlanner {
 
     /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
     private List<GateView> checkGates(RolloutView plan, ClusterView cluster) {
-        List<GateView> gates = new ArrayList<>(deps.gates().dryRun());
+        List<GateView> gates = new ArrayList<>(stopGates.dryRun());
         gates.add(checkMembersHealthy(cluster));
         // Do not wait for agents if another gate has already failed.
         Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
@@ -366,7 +378,7 @@ public final class RolloutPlanner {
      * stopped there.
      */
     private GateView checkHookRunnable(String hook) {
-        Optional<String> blocker = deps.steps().blocker(hook);
+        Optional<String> blocker = hooks.blocker(hook);
         return blocker.isEmpty()
                 ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook " + hook + " can run on this node.")
                 : GateView.fail(GateId.HOOK_RUNNABLE, "Cannot run hook " + hook + " on this node: " + blocker.get())

@@ -8,7 +8,8 @@ import io.etcdagent.daemon.diagnosis.EtcdLog;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.Coordination;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationStoreException;
@@ -62,7 +63,10 @@ final class RolloutWorker {
     private final RolloutStore store;
     private final AgentRegistry registry;
     private final Operations operations;
-    private final Dependencies deps;
+    private final LocalEtcd localEtcd;
+    private final Coordination coordination;
+    private final Duration verifyTimeout;
+    private final Duration hookTimeout;
     private final Duration gateTimeout;
     private final Runnable wakeUp;
     private final Time time;
@@ -89,18 +93,25 @@ final class RolloutWorker {
             RolloutStore store,
             AgentRegistry registry,
             Operations operations,
-            Dependencies deps,
+            LocalEtcd localEtcd,
+            Coordination coordination,
+            Duration verifyTimeout,
+            Duration hookTimeout,
+            Time time,
             Duration gateTimeout,
             Runnable wakeUp) {
         this.store = store;
         this.registry = registry;
         this.operations = operations;
-        this.deps = deps;
+        this.localEtcd = localEtcd;
+        this.coordination = coordination;
+        this.verifyTimeout = verifyTimeout;
+        this.hookTimeout = hookTimeout;
         this.gateTimeout = gateTimeout;
         this.wakeUp = wakeUp;
-        this.time = deps.time();
+        this.time = time;
         this.nextReconcile = time.after(Duration.ZERO);
-        this.stallDetector = new StallDetector(deps.stepTimeout(), time);
+        this.stallDetector = new StallDetector(hookTimeout, time);
     }
 
     /** Performs the next action that is due for a freshly read rollout, if any. */
@@ -167,7 +178,8 @@ final class RolloutWorker {
         Optional<Notice> blocker = blocker();
         if (blocker.isEmpty()) {
             // Another disruption, such as a reboot of another host, would fail a gate and thereby this step.
-            blocker = deps.record()
+            blocker = coordination
+                    .record()
                     .read()
                     .map(stored -> Notice.of(stored.disruption().describe()));
         }
@@ -182,8 +194,10 @@ final class RolloutWorker {
         if (invocationId.isEmpty()) {
             // The invocation ID is needed later to determine whether the member was restarted.
             Notice notice = Notice.of("Waiting: cannot read the invocation ID of "
-                            + deps.unit().name() + ".")
-                    .withNext("To check the unit", deps.unit().manualCommands().status());
+                            + localEtcd.unit().name() + ".")
+                    .withNext(
+                            "To check the unit",
+                            localEtcd.unit().manualCommands().status());
             report(rollout, localMember, RolloutMemberState.PENDING, notice);
             return false;
         }
@@ -301,9 +315,9 @@ final class RolloutWorker {
     /** Waits for the work that a previous agent process left pending, and fails the member on timeout. */
     private void awaitPendingWork(Rollout rollout, RolloutMemberView localMember, Notice blocker)
             throws CoordinationException {
-        Duration timeout = deps.verifyTimeout()
+        Duration timeout = verifyTimeout
                 .plusMillis(rollout.view().settleMillis())
-                .plus(rollout.view().hook() == null ? Duration.ZERO : deps.stepTimeout());
+                .plus(rollout.view().hook() == null ? Duration.ZERO : hookTimeout);
         if (pendingWorkDeadline == null) {
             pendingWorkDeadline = time.after(timeout);
         }
@@ -329,7 +343,8 @@ final class RolloutWorker {
      */
     private void resolveInterruptedStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         Optional<String> previousInvocationId = Optional.ofNullable(rollout.invocationId());
-        Optional<LastOperation> restart = deps.journal()
+        Optional<LastOperation> restart = coordination
+                .store()
                 .lastOperation()
                 .filter(last -> rollout.view().kind() == RolloutKind.RESTART
                         && last.kind() == OperationKind.RESTART
@@ -365,7 +380,8 @@ final class RolloutWorker {
 
     private boolean hasFailedVerification() {
         try {
-            return deps.journal()
+            return coordination
+                    .store()
                     .read()
                     .map(OperationCheckpoint::hasFailedVerification)
                     .orElse(false);
@@ -382,7 +398,7 @@ final class RolloutWorker {
                     + current.get().kind().wireName() + ") is running on that node."));
         }
         PendingWork pendingWork = operations.pendingWork();
-        return pendingWork instanceof PendingWork.None ? Optional.empty() : Optional.of(Notice.of(pendingWork.words()));
+        return pendingWork instanceof PendingWork.None ? Optional.empty() : Optional.of(pendingWork.notice());
     }
 
     private Optional<String> versionSkipReason(Rollout rollout) {
@@ -395,7 +411,8 @@ final class RolloutWorker {
     /** Returns the etcd version of the local member, or empty if it is unreachable. */
     private Optional<EtcdVersion> runningVersion() {
         try {
-            return EtcdVersion.parse(deps.localMember().status(STATUS_TIMEOUT).version());
+            return EtcdVersion.parse(
+                    localEtcd.connection().status(STATUS_TIMEOUT).version());
         } catch (EtcdException e) {
             return Optional.empty();
         }
@@ -403,7 +420,7 @@ final class RolloutWorker {
 
     private Optional<String> invocationId() {
         try {
-            return deps.unit().state().invocationId();
+            return localEtcd.unit().state().invocationId();
         } catch (UnitException e) {
             return Optional.empty();
         }
@@ -411,7 +428,7 @@ final class RolloutWorker {
 
     private List<String> readLogTail() {
         try {
-            return new EtcdLog(deps.unit().logTail(MAX_LOG_LINES), List.of()).tail();
+            return new EtcdLog(localEtcd.unit().logTail(MAX_LOG_LINES), List.of()).tail();
         } catch (UnitException e) {
             return List.of();
         }

@@ -3,8 +3,12 @@ package io.etcdagent.daemon.rollout;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.Coordination;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.HookRunner;
 import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RequestRefusedException;
@@ -74,16 +78,32 @@ public final class Rollouts implements AutoCloseable {
             RolloutStore store,
             AgentRegistry registry,
             Operations operations,
-            Dependencies deps,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            Coordination coordination,
+            GateCheck stopGates,
+            HookRunner hookRunner,
+            Duration verifyTimeout,
+            Time time,
             EndedRollouts endedRollouts,
             Duration gateTimeout) {
         this.endedRollouts = endedRollouts;
         this.store = store;
-        this.node = deps.node();
-        this.time = deps.time();
+        this.node = localEtcd::node;
+        this.time = time;
         this.loop = new Loop("rollout", this::poll, time);
-        this.planner = new RolloutPlanner(store, registry, deps);
-        this.worker = new RolloutWorker(store, registry, operations, deps, gateTimeout, loop::wake);
+        this.planner = new RolloutPlanner(store, registry, observer, stopGates, hookRunner.hooks(), time);
+        this.worker = new RolloutWorker(
+                store,
+                registry,
+                operations,
+                localEtcd,
+                coordination,
+                verifyTimeout,
+                hookRunner.timeout(),
+                time,
+                gateTimeout,
+                loop::wake);
         store.addListener(loop::wake);
     }
 

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.time;
 
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
@@ -53,12 +54,20 @@ public final class Poller {
      */
     public <T, X extends Exception> T poll(Deadline deadline, Probe<T, X> probe, Predicate<? super T> condition)
             throws X, InterruptedException {
+        return poll(deadline, probe, condition, value -> {});
+    }
+
+    /** Like {@link #poll(Deadline, Probe, Predicate)}, and passes each rejected value to the callback before sleeping. */
+    public <T, X extends Exception> T poll(
+            Deadline deadline, Probe<T, X> probe, Predicate<? super T> condition, Consumer<? super T> onRetry)
+            throws X, InterruptedException {
         Duration interval = initialInterval;
         while (true) {
             T value = probe.get();
             if (condition.test(value) || deadline.isExpired()) {
                 return value;
             }
+            onRetry.accept(value);
             sleeper.sleep(interval);
             Duration doubled = interval.multipliedBy(2);
             interval = doubled.compareTo(maxInterval) < 0 ? doubled : maxInterval;

@@ -26,6 +26,7 @@ import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -118,7 +119,7 @@ class AgentMetricsIT {
 
     @Test
     void writeOperations_reportsPendingWorkByState() {
-        AgentMetrics.writeOperations(page, Optional.empty(), new PendingWork.Maintenance("stopped"));
+        AgentMetrics.writeOperations(page, Optional.empty(), new PendingWork.Maintenance(Notice.of("stopped")));
 
         assertEquals(1, parsePage().value("etcd_agent_pending_work", "state", "maintenance"));
         assertEquals(0, parsePage().value("etcd_agent_pending_work", "state", "cleanup"));

@@ -19,14 +19,12 @@ import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.Hooks.HookResult;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.LocalCluster;
-import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -75,7 +73,7 @@ class CrashRecoveryIT {
     void etcdIsToldToStartThoughItIsSeenToRunAndItsMemberIsNotKnownYet() throws Exception {
         restartMayHaveStopped();
 
-        assertInstanceOf(PendingWork.MemberUnknown.class, crashRecovery().reconcile(Optional.empty()));
+        assertInstanceOf(PendingWork.MemberUnknown.class, crashRecovery().reconcile(null));
 
         assertEquals(1, unit.startCount());
     }
@@ -387,7 +385,8 @@ class CrashRecoveryIT {
 
         assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
 
-        DisruptionRecord record = beside.with(unit, this::look, journal, time).record();
+        DisruptionRecord record =
+                beside.newEngine(unit, this::look, journal, time).disruptionRecord();
         assertEquals(Phase.HOOK, record.read().orElseThrow().disruption().phase());
     }
 
@@ -405,7 +404,7 @@ class CrashRecoveryIT {
     @Test
     void aMemberThatWasStoppedBeforeItsRecoveryCanBeStartedWithoutAQuorum() throws Exception {
         journal.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null)
-                .withPrevious(Optional.of(checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null))));
+                .withPrevious(checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null)));
 
         assertInstanceOf(PendingWork.Maintenance.class, passWithoutQuorum());
 
@@ -413,9 +412,9 @@ class CrashRecoveryIT {
     }
 
     private PendingWork passWithoutQuorum() throws InterruptedException {
-        Dependencies alone = new EngineFixture(connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
-                .with(unit, this::look, journal, time);
-        return pass(new CrashRecovery(alone, EngineFixture.procedures(alone), new Heartbeat(now::get)));
+        TestEngine alone = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
+                .newEngine(unit, this::look, journal, time);
+        return pass(alone.newCrashRecovery());
     }
 
     /**
@@ -438,7 +437,7 @@ class CrashRecoveryIT {
         assertEquals(restart, journal.checkpoint);
 
         recovery().enterPhase(Phase.CHECK, "checking the gates");
-        crashRecovery().reconcile(Optional.empty());
+        crashRecovery().reconcile(null);
         assertEquals(1, unit.startCount());
         assertEquals(restart, journal.checkpoint);
     }
@@ -449,8 +448,8 @@ class CrashRecoveryIT {
         beside.writeRecord(OperationKind.RECOVER, Phase.REMOVE);
         OperationCheckpoint removal = checkpoint(OperationKind.RECOVER, Phase.REMOVE, "run-1", null)
                 .withReplacement(new ReplacementPlan(NODE.member().hex(), null, false));
-        Dependencies blind =
-                beside.with(unit, () -> ClusterFixture.of(3).noMemberList().observation(), journal, time);
+        TestEngine blind =
+                beside.newEngine(unit, () -> ClusterFixture.of(3).noMemberList().observation(), journal, time);
 
         OperationResult result = resumeRecovery(removal, blind);
 
@@ -468,15 +467,11 @@ class CrashRecoveryIT {
             beside.writeRecord(OperationKind.RECOVER, phase);
             OperationCheckpoint begun = checkpoint(OperationKind.RECOVER, phase, "run-1", null)
                     .withReplacement(new ReplacementPlan(ClusterFixture.id(7).hex(), null, false));
-            Dependencies dependencies = beside.with(
-                    unit,
-                    steps,
-                    this::look,
-                    journal,
-                    quick,
-                    Optional.of(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1))));
+            TestEngine engine = beside.newEngine(unit, this::look, journal, quick)
+                    .withHooks(steps)
+                    .withConfiguredMember(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
 
-            OperationResult result = resumeRecovery(begun, dependencies);
+            OperationResult result = resumeRecovery(begun, engine);
 
             assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         }
@@ -490,27 +485,23 @@ class CrashRecoveryIT {
                 .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
         unit.stopAndRefuseStarts();
 
-        OperationResult result = resumeRecovery(joining, beside.with(unit, this::look, journal, time));
+        OperationResult result = resumeRecovery(joining, beside.newEngine(unit, this::look, journal, time));
 
         assertTrue(result.unfinished());
         assertEquals(List.of(), unit.armTimes());
     }
 
-    private OperationResult resumeRecovery(OperationCheckpoint checkpoint, Dependencies dependencies)
+    private OperationResult resumeRecovery(OperationCheckpoint checkpoint, TestEngine engine)
             throws InterruptedException {
-        return EngineFixture.procedures(dependencies)
+        return engine.newProcedures()
                 .get(OperationKind.RECOVER)
-                .create(run(checkpoint, dependencies))
+                .create(engine.newRun(checkpoint))
                 .run();
     }
 
     private OperationRun recovery() {
-        return run(newCheckpoint("op-2", request(OperationKind.RECOVER)), beside.with(unit, this::look, journal, time));
-    }
-
-    private OperationRun run(OperationCheckpoint recovery, Dependencies dependencies) {
-        OperationEvents events = new OperationEvents(recovery, NODE.memberName(), new Heartbeat(now::get), time);
-        return new OperationRun(recovery, request(OperationKind.RECOVER), Duration.ZERO, NODE, events, dependencies);
+        return beside.newEngine(unit, this::look, journal, time)
+                .newRun(newCheckpoint("op-2", request(OperationKind.RECOVER)));
     }
 
     private void passesFor(Duration time, CrashRecovery crashRecovery) throws InterruptedException {
@@ -522,7 +513,7 @@ class CrashRecoveryIT {
     }
 
     private static PendingWork pass(CrashRecovery crashRecovery) throws InterruptedException {
-        return crashRecovery.reconcile(Optional.of(NODE));
+        return crashRecovery.reconcile(NODE);
     }
 
     private void restartMayHaveStopped() {
@@ -530,8 +521,9 @@ class CrashRecoveryIT {
     }
 
     private CrashRecovery crashRecovery() {
-        Dependencies dependencies = beside.with(unit, steps, this::look, journal, time);
-        return new CrashRecovery(dependencies, EngineFixture.procedures(dependencies), new Heartbeat(now::get));
+        return beside.newEngine(unit, this::look, journal, time)
+                .withHooks(steps)
+                .newCrashRecovery();
     }
 
     /** While {@code home} is true, the only member leads and serves reads; otherwise no member answers. */

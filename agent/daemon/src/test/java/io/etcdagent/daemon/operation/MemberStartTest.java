@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.EngineFixture.NODE;
 import static io.etcdagent.daemon.operation.EngineFixture.newCheckpoint;
 import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -8,18 +7,15 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
-import java.net.URI;
+import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -65,22 +61,10 @@ class MemberStartTest {
 
     /** Waits for the member, and returns the names of the gates that were closed at the last look. */
     private String closedInTheEnd() throws InterruptedException {
-        Dependencies dependencies = new EngineFixture(
-                        connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
-                .with(unit, this::look, new InMemoryOperationStore(), time);
-        MemberStart member = new MemberStart(
-                dependencies,
-                NODE,
-                Optional.empty(),
-                StartGates.StartExpectation.NEW_VOTER,
-                SETTLE,
-                Set.of(),
-                new RescueTimerRenewal(unit, time),
-                new OperationEvents(
-                        newCheckpoint("op-1", request(OperationKind.RESTART)),
-                        NODE.memberName(),
-                        new Heartbeat(time::nanos),
-                        time));
+        TestEngine engine = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
+                .newEngine(unit, this::look, new InMemoryOperationStore(), time);
+        OperationRequest request = request(OperationKind.RECOVER).withSettleSeconds((double) SETTLE.toSeconds());
+        MemberStart member = engine.lifecycle().newStart(engine.newRun(newCheckpoint("op-1", request)));
         return Gate.joinNames(member.startAndAwaitHealthy(time.after(MINUTE)));
     }
 

@@ -75,7 +75,7 @@ class OperationCheckpointTest {
     /** Otherwise an agent that died during the recovery would start a member that an operator keeps down. */
     @Test
     void aRecoveryThatHasChangedNothingLeavesAStoppedMemberDown() {
-        Optional<OperationCheckpoint> stop = Optional.of(checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null));
+        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null);
         OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null);
 
         assertTrue(recovery.withPrevious(stop).keepsMemberDown());

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.operation.OperationHistory.SavedOperation;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -23,7 +24,6 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -33,7 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Tests what an agent knows about its operations after a restart. */
 final class OperationHistoryTest {
 
-    private static final Optional<IdempotencyKey> KEY = Optional.of(new IdempotencyKey("k-1", "digest"));
+    private static final IdempotencyKey KEY = new IdempotencyKey("k-1", "digest");
     private static final Duration SOON = Duration.ofSeconds(60);
     private static final String ID = "20261127-030000-1a2b3c4d";
 
@@ -101,30 +101,30 @@ final class OperationHistoryTest {
 
         assertOutcome(OperationState.SUCCEEDED, "", cutOff.withState(OperationState.SUCCEEDED), nothing);
         assertOutcome(
-                OperationState.FAILED, "what was left to do is done", cutOff.withState(OperationState.FAILED), nothing);
+                OperationState.FAILED, "has completed the cleanup", cutOff.withState(OperationState.FAILED), nothing);
         assertOutcome(
                 OperationState.FAILED,
-                "nothing was stopped",
+                "Nothing was stopped.",
                 cutOff.withPhase(Phase.RECORD).withState(OperationState.FAILED),
                 nothing);
         assertOutcome(
                 OperationState.SUCCEEDED,
-                "the host was rebooted, and m1 (8000000000000001) is healthy again",
+                "The host was rebooted, and m1 (8000000000000001) is healthy again",
                 checkpoint(OperationKind.RESTART, Phase.CLEANUP, null, "reboot").withState(OperationState.SUCCEEDED),
                 nothing);
         assertOutcome(
                 OperationState.RUNNING, "finishing the operation", cutOff, new PendingWork.MemberUnhealthy("down"));
-        assertOutcome(OperationState.SUCCEEDED, "kept down", stop, new PendingWork.Maintenance("kept down"));
+        assertOutcome(OperationState.SUCCEEDED, "kept down", stop, new PendingWork.Maintenance(Notice.of("kept down")));
 
         // The journal has only the entry of the newest operation that wrote one.
         OperationResult unknown =
-                OperationHistory.resultAfterAgentRestart(events("op-2").view(), Optional.of(cutOff), nothing);
-        assertTrue(unknown.message().contains("the result could not be saved"), unknown::toString);
+                OperationHistory.resultAfterAgentRestart(events("op-2").view(), cutOff, nothing);
+        assertTrue(unknown.message().contains("its result is unknown"), unknown::toString);
     }
 
     private void assertOutcome(OperationState state, String words, OperationCheckpoint entry, PendingWork pending) {
         OperationEvents events = new OperationEvents(entry, NODE.memberName(), pulse(), time);
-        OperationResult outcome = OperationHistory.resultAfterAgentRestart(events.view(), Optional.of(entry), pending);
+        OperationResult outcome = OperationHistory.resultAfterAgentRestart(events.view(), entry, pending);
         assertEquals(state, outcome.state(), outcome::toString);
         assertTrue(outcome.message().contains(words), outcome::toString);
     }
@@ -148,7 +148,7 @@ final class OperationHistoryTest {
         OperationEvents before = written(ID);
         before.enterPhase(Phase.CHECK, "asking");
         SavedOperation saved = afterARestart(before);
-        assertEquals(KEY, Optional.ofNullable(saved.key()));
+        assertEquals(KEY, saved.key());
         OperationEvents next = new OperationEvents(saved.events(), pulse(), time);
         history.saveFutureEvents(next, KEY);
         next.reportProgress("finishing");
@@ -224,7 +224,7 @@ final class OperationHistoryTest {
             assertEquals(List.of(), audit.lines());
             events.complete(OperationResult.of(OperationState.FAILED, "no quorum"));
 
-            String line = "nobody restart " + ID + " of m1 (8000000000000001) -> failed in phase check: no quorum";
+            String line = "tester restart " + ID + " of m1 (8000000000000001) -> failed in phase check: no quorum";
             assertEquals(List.of(line), atTheEnd);
             assertEquals(List.of(line), audit.lines());
         }

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.EngineFixture.NODE;
 import static io.etcdagent.daemon.operation.EngineFixture.newCheckpoint;
 import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -16,9 +15,7 @@ import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.testkit.Await;
-import java.net.URI;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CyclicBarrier;
@@ -43,9 +40,8 @@ class OperationRunTest {
     private final Time time = new AcceleratedTime(now::get, pause -> now.addAndGet(pause.toNanos()));
     private final Heartbeat pulse = new Heartbeat(time::nanos);
     private final TestConnections connections = TestConnections.plain();
-    private final Dependencies dependencies = new EngineFixture(
-                    connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
-            .with(
+    private final TestEngine engine = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
+            .newEngine(
                     new RecordingUnit(time::nanos),
                     () -> {
                         throw new AssertionError("nobody looks in this test");
@@ -144,9 +140,6 @@ class OperationRunTest {
     }
 
     private OperationRun run() {
-        OperationRequest request = request(OperationKind.DEFRAGMENT);
-        OperationCheckpoint entry = newCheckpoint("op-1", request);
-        OperationEvents events = new OperationEvents(entry, NODE.memberName(), pulse, time);
-        return new OperationRun(entry, request, Duration.ZERO, NODE, events, dependencies);
+        return engine.newRun(newCheckpoint("op-1", request(OperationKind.DEFRAGMENT)), pulse);
     }
 }

@@ -31,7 +31,7 @@ class OperationStoreTest {
         assertEquals(Optional.empty(), journal("journal").read());
         OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.MOVE_ASIDE, null, null)
                 .withReplacement(new ReplacementPlan("8000000000000001", null, false));
-        for (OperationCheckpoint entry : List.of(STOP, recovery, recovery.withPrevious(Optional.of(STOP)))) {
+        for (OperationCheckpoint entry : List.of(STOP, recovery, recovery.withPrevious(STOP))) {
             journal("journal").write(entry);
             assertEquals(Optional.of(entry), journal("journal").read());
         }
@@ -45,7 +45,7 @@ class OperationStoreTest {
 
         String words = message(() -> journal("journal").read());
 
-        assertTrue(words.startsWith("the journal " + path + " cannot be read: "), words);
+        assertTrue(words.startsWith("Cannot read the checkpoint " + path + ": "), words);
         assertTrue(words.endsWith("mv " + path + " " + path + ".aside"), words);
         assertEquals(text, Files.readString(path, StandardCharsets.ISO_8859_1));
     }
@@ -56,7 +56,7 @@ class OperationStoreTest {
 
         String words = message(() -> journal("gone/journal").write(STOP));
 
-        assertTrue(words.startsWith("the journal " + path + " cannot be written: "), words);
+        assertTrue(words.startsWith("Cannot write the checkpoint " + path + ": "), words);
     }
 
     private static String message(Executable access) {

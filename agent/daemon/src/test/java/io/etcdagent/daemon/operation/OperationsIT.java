@@ -23,7 +23,6 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.LocalCluster;
-import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -72,7 +71,7 @@ class OperationsIT {
 
     @Test
     void whoHearsOfTheEndOfAnOperationMayOrderTheNextOneAtOnce() throws Exception {
-        try (Operations operations = started(beside.with(unit, this::look, journal, new SystemTime()))) {
+        try (Operations operations = started(beside.newEngine(unit, this::look, journal, new SystemTime()))) {
             String first = rehearse(operations).id();
             CompletableFuture<OperationView> next = new CompletableFuture<>();
             // Runs on the thread that reports the end, as if that thread were preempted while a follower reacts.
@@ -91,7 +90,7 @@ class OperationsIT {
     }
 
     private static OperationView rehearse(Operations operations) throws RequestRefusedException {
-        return operations.submit(REHEARSAL, "nobody", Duration.ZERO, Optional.empty());
+        return operations.submit(REHEARSAL, EngineFixture.REQUESTER, Duration.ZERO, Optional.empty());
     }
 
     private static void orderOnceEnded(
@@ -109,25 +108,25 @@ class OperationsIT {
     /** The supervisor may have a stop in its queue, which only a start cancels. */
     @Test
     void theRecordOfAMemberThatMayStillBeStoppedIsUnlockedByNobody() throws Exception {
-        Dependencies dependencies = beside.with(unit, this::look, journal, new SystemTime());
-        try (Operations operations = started(dependencies)) {
+        TestEngine engine = beside.newEngine(unit, this::look, journal, new SystemTime());
+        try (Operations operations = started(engine)) {
             beside.writeRecord(OperationKind.RESTART, Phase.STOP);
             unit.stopAndRefuseStarts();
-            assertNotUnlocked("is about to be stopped", dependencies, operations);
+            assertNotUnlocked("is about to be stopped", engine, operations);
 
             rehearse(operations);
-            assertNotUnlocked("is running on", dependencies, operations);
+            assertNotUnlocked("is running on", engine, operations);
             mayLook.countDown();
         }
     }
 
-    private void assertNotUnlocked(String why, Dependencies dependencies, Operations operations) throws Exception {
-        DisruptionUnlocker unlock = new DisruptionUnlocker(dependencies, operations);
+    private void assertNotUnlocked(String why, TestEngine engine, Operations operations) throws Exception {
+        DisruptionUnlocker unlock = engine.newUnlocker(operations);
 
-        RequestRefusedException refused =
-                assertThrows(RequestRefusedException.class, () -> unlock.unlock("op-1", "a test", "nobody", false));
+        RequestRefusedException refused = assertThrows(
+                RequestRefusedException.class, () -> unlock.unlock("op-1", "a test", EngineFixture.REQUESTER, false));
 
-        assertTrue(refused.words().contains(why), refused.words());
+        assertTrue(refused.getMessage().contains(why), refused.getMessage());
         assertTrue(beside.hasRecord());
     }
 
@@ -190,26 +189,22 @@ class OperationsIT {
     /** Operations of an agent whose earlier process died in this phase. No etcd answers. */
     private Operations resuming(OperationKind kind, Phase phase, Time time) {
         journal.checkpoint = Optional.of(checkpoint(kind, phase, null, null));
-        Operations operations = operations(new EngineFixture(connections, URI.create("http://127.0.0.1:1"), CALL)
-                .with(unit, this::look, journal, time));
+        Operations operations =
+                operations(EngineFixture.unreachable(connections, CALL).newEngine(unit, this::look, journal, time));
         operations.start();
         return operations;
     }
 
     /** Operations that have found no pending work, and look again in 15 seconds. */
-    private Operations started(Dependencies dependencies) {
-        Operations operations = operations(dependencies);
+    private Operations started(TestEngine engine) {
+        Operations operations = operations(engine);
         operations.start();
         Await.until("they have looked", SOON, operations::hasCheckedPendingWork);
         return operations;
     }
 
-    private Operations operations(Dependencies dependencies) {
-        return new Operations(
-                dependencies,
-                EngineFixture.procedures(dependencies),
-                new OperationHistory(directory, dependencies.time()),
-                kind -> event -> {});
+    private Operations operations(TestEngine engine) {
+        return engine.newOperations(directory);
     }
 
     /** No member answers. */

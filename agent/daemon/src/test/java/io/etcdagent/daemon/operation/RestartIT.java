@@ -100,9 +100,9 @@ final class RestartIT {
 
     @ParameterizedTest
     @CsvSource({
-        "arm, the rescue timer could not be armed",
-        "require armed, without the rescue timer nothing is stopped",
-        "write stop, nothing was stopped"
+        "arm, Cannot arm the rescue timer",
+        "require armed, Cannot verify that the rescue timer is armed",
+        "write stop, Nothing was stopped"
     })
     void withoutTimerOrJournalNothingIsStopped(String failure, String words) throws Exception {
         failing.add(failure);
@@ -114,7 +114,7 @@ final class RestartIT {
     void whileATimerMayStartEtcdItIsNotStoppedToStayDown() throws Exception {
         failing.add("disarm");
 
-        assertGivenUp(carryOut(OperationKind.STOP), "nothing was stopped");
+        assertGivenUp(carryOut(OperationKind.STOP), "Nothing was stopped");
     }
 
     /** The last look and the lock are valid only for a limited time. */
@@ -230,19 +230,15 @@ final class RestartIT {
     private OperationView carryOut(OperationKind kind) throws Exception {
         try (TestConnections connections = TestConnections.plain()) {
             Time time = new FakeTime(now::get);
-            Dependencies dependencies =
-                    new EngineFixture(connections, etcd, SOON).with(unit, () -> look(unit), new TestedJournal(), time);
-            try (Operations operations = new Operations(
-                    dependencies,
-                    EngineFixture.procedures(dependencies),
-                    new OperationHistory(directory, time),
-                    any -> event -> {})) {
+            TestEngine engine = new EngineFixture(connections, etcd, SOON)
+                    .newEngine(unit, () -> look(unit), new TestedJournal(), time);
+            try (Operations operations = engine.newOperations(directory)) {
                 operations.start();
                 OperationView ended = carryOut(kind, operations);
                 if (kind == OperationKind.STOP && ended.state() == OperationState.SUCCEEDED) {
                     ended = carryOut(OperationKind.START, operations);
                 }
-                recordLeft = dependencies.record().read();
+                recordLeft = engine.disruptionRecord().read();
                 return ended;
             }
         }
@@ -250,7 +246,7 @@ final class RestartIT {
 
     private OperationView carryOut(OperationKind kind, Operations operations) throws RequestRefusedException {
         String id = operations
-                .submit(request(kind), "nobody", Duration.ZERO, Optional.empty())
+                .submit(request(kind), EngineFixture.REQUESTER, Duration.ZERO, Optional.empty())
                 .id();
         return Await.until(
                 "the " + kind.wireName() + " has ended",

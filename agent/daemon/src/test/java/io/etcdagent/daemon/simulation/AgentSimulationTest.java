@@ -276,7 +276,7 @@ class AgentSimulationTest {
                 // A disk write can block for a long time, so there must be none between stop and start.
                 host.disk.beforeWrite(checkpoint -> {
                     if (checkpoint.kind() == OperationKind.RESTART
-                            && checkpoint.between() == null
+                            && checkpoint.hook() == null
                             && host.unit.isAwaitingStartRequest()
                             && !host.hadHarmfulStart) {
                         throw new IllegalStateException("checkpoint written between stop and start");

@@ -113,7 +113,7 @@ class SafetyRulesTest {
             new Rule(
                     "no checkpoint is written between stop and start",
                     Simulation.AGENTS,
-                    new Mutation("operation/MemberStart", "member.startIfNotRunning();", "")),
+                    new Mutation("operation/MemberLifecycle", "start.startIfNotRunning();", "")),
             new Rule(
                     "a failed checkpoint before the stop aborts the operation",
                     Simulation.AGENTS,
@@ -142,8 +142,8 @@ class SafetyRulesTest {
                     Simulation.RARE_FAULTS,
                     new Mutation(
                             "operation/CrashRecovery",
-                            "deps.starter().start(); if (cause != null)",
-                            "if (!deps.unit().state().isActive()) { deps.starter().start(); } if (cause != null)")),
+                            "lifecycle.starter().start(); if (holdDownReason != null)",
+                            "if (!unit.state().isActive()) { lifecycle.starter().start(); } if (holdDownReason != null)")),
             new Rule(
                     "a NOSPACE alarm does not fail the start gates",
                     Simulation.RARE_FAULTS,
@@ -155,7 +155,7 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/GateCheck",
-                            "gates.add(NextStartGate.checkRestart(deps.preflight().get()));",
+                            "gates.add(NextStartGate.checkRestart(localEtcd.runPreflight()));",
                             "")),
             new Rule(
                     "a harmful start is refused",
@@ -185,7 +185,7 @@ class SafetyRulesTest {
                     new Mutation("coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
                     new Mutation(
                             "operation/GateCheck",
-                            "new RecordState.OwnedByOther(standing.get().describe())",
+                            "new RecordState.OwnedByOther(disruption.describe())",
                             "new RecordState.None()")),
             new Rule(
                     "only the owner removes the record",
@@ -196,23 +196,27 @@ class SafetyRulesTest {
             new Rule(
                     "no member is stopped without an armed rescue timer",
                     Simulation.AGENTS,
-                    new Mutation("operation/SafeStop", "deps.unit().rescueTimer().arm();", "deps.unit().state();"),
-                    new Mutation(
-                            "operation/SafeStop", "deps.unit().rescueTimer().requireArmed();", "deps.unit().state();")),
+                    new Mutation("operation/SafeStop", "rescueTimer().arm();", "localEtcd.unit().state();"),
+                    new Mutation("operation/SafeStop", "rescueTimer().requireArmed();", "localEtcd.unit().state();")),
             new Rule(
                     "the gates are rechecked after the record is created",
                     Simulation.AGENTS,
                     new Mutation(
-                            "operation/SafeStop", "recheck(); if (stopBy.isPresent()) {", "if (stopBy.isPresent()) {")),
+                            "operation/SafeStop",
+                            "recheck(); if (stopDeadline != null) {",
+                            "if (stopDeadline != null) {")),
             new Rule(
                     "a gate that fails the recheck prevents the stop",
                     Simulation.AGENTS,
-                    new Mutation("operation/SafeStop", "if (!closed.isEmpty()) { throw refusedBy(closed); }", "")),
+                    new Mutation(
+                            "operation/SafeStop",
+                            "if (!failedGates.isEmpty()) { throw OperationAbortedException.refused(failedGates); }",
+                            "")),
             new Rule(
                     "an expired recheck is repeated",
                     Simulation.AGENTS,
                     new Mutation(
-                            "operation/SafeStop", ".anyMatch(Deadline::isExpired)", ".anyMatch(deadline -> false)")));
+                            "operation/SafeStop", "isExpired(checkDeadline) || isExpired(stopDeadline)", "false")));
 
     @Test
     void mutations_currentSource_eachMatchesExactlyOnceAndCompiles(@TempDir Path directory) throws IOException {

@@ -3,7 +3,8 @@ package io.etcdagent.daemon.operation.maintenance;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.operation.MemberStart;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationGates;
@@ -33,13 +34,17 @@ final class DefragmentOperation extends Operation {
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
 
+    private final LocalEtcd localEtcd;
+    private final MemberLifecycle lifecycle;
     private final OperationGates gates;
     private final SafeStop stop;
 
-    DefragmentOperation(OperationRun run, OperationGates gates) {
+    DefragmentOperation(OperationRun run, LocalEtcd localEtcd, MemberLifecycle lifecycle, OperationGates gates) {
         super(run);
+        this.localEtcd = localEtcd;
+        this.lifecycle = lifecycle;
         this.gates = gates;
-        this.stop = new SafeStop(run, gates);
+        this.stop = lifecycle.newStop(run, gates);
     }
 
     @Override
@@ -58,7 +63,7 @@ final class DefragmentOperation extends Operation {
             run.enterPhase(Phase.DEFRAGMENT, "defragmenting the database file");
             MemberStatus before = readStatus();
             stop.recheckAndCommit();
-            return verify(before, defragment(deps.localMember(), run.node().label(), before, run));
+            return verify(before, defragment(localEtcd.connection(), run.node().label(), before, run));
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
@@ -68,7 +73,7 @@ final class DefragmentOperation extends Operation {
 
     private MemberStatus readStatus() throws OperationAbortedException {
         try {
-            return deps.localMember().status(STATUS_TIMEOUT);
+            return localEtcd.connection().status(STATUS_TIMEOUT);
         } catch (EtcdException e) {
             throw OperationAbortedException.failed("Cannot read the size of the database file", e);
         }
@@ -105,16 +110,16 @@ final class DefragmentOperation extends Operation {
     private OperationResult verify(MemberStatus before, Optional<String> error) throws InterruptedException {
         run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> failedGates =
-                MemberStart.of(run).awaitHealthy(deps.time().after(deps.verifyTimeout()));
+                lifecycle.newStart(run).awaitHealthy(run.time().after(lifecycle.verifyTimeout()));
         if (!failedGates.isEmpty()) {
             Notice notice = Notice.of(run.node().label() + " is not healthy "
-                    + deps.verifyTimeout().toSeconds() + " s after its defragmentation.");
+                    + lifecycle.verifyTimeout().toSeconds() + " s after its defragmentation.");
             return OperationResult.unfinished(withRequestError(notice, error)
                             .withDetail("Other restarts are blocked until it is healthy.")
                             .withNext("To find the cause", "etcd-agentctl diagnose")
                             .withNext(
                                     "If etcd was stopped manually",
-                                    deps.unit().manualCommands().start()))
+                                    localEtcd.unit().manualCommands().start()))
                     .withGates(failedGates);
         }
         DefragmentOutcome outcome = new DefragmentOutcome(before.dbSize(), readDbSize(), error);
@@ -127,7 +132,7 @@ final class DefragmentOperation extends Operation {
 
     private Optional<Long> readDbSize() {
         try {
-            return Optional.of(deps.localMember().status(STATUS_TIMEOUT).dbSize());
+            return Optional.of(localEtcd.connection().status(STATUS_TIMEOUT).dbSize());
         } catch (EtcdException e) {
             log.warn("Cannot read the size of the database file after defragmentation: {}", e.getMessage());
             return Optional.empty();

@@ -3,9 +3,10 @@ package io.etcdagent.daemon.operation.maintenance;
 import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StopGates;
-import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
@@ -15,20 +16,21 @@ import io.etcdagent.protocol.OperationKind;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.function.Supplier;
 
 /** Plugs {@link DefragmentOperation} into the engine. */
 public final class DefragmentProcedure implements Procedure {
 
-    private final Supplier<Optional<LocalNode>> node;
+    private final LocalEtcd localEtcd;
+    private final MemberLifecycle lifecycle;
     private final OperationGates gates;
 
     /** Creates the procedure, whose gates are the stop gates and a check of the free disk space. */
-    public DefragmentProcedure(Dependencies deps, StorageLimits storage) {
-        this.node = deps.node();
-        this.gates = deps.gates()
-                .withExtraGate((cluster, overrides) -> DiskSpaceGate.checkLocalMember(
-                        cluster, storage.localFree().get(), overrides));
+    public DefragmentProcedure(
+            LocalEtcd localEtcd, MemberLifecycle lifecycle, GateCheck stopGates, StorageLimits storage) {
+        this.localEtcd = localEtcd;
+        this.lifecycle = lifecycle;
+        this.gates = stopGates.withExtraGate((cluster, overrides) ->
+                DiskSpaceGate.checkLocalMember(cluster, storage.localFree().get(), overrides));
     }
 
     @Override
@@ -38,7 +40,7 @@ public final class DefragmentProcedure implements Procedure {
 
     @Override
     public Optional<LocalNode> localNode() {
-        return node.get();
+        return localEtcd.node();
     }
 
     @Override
@@ -55,6 +57,6 @@ public final class DefragmentProcedure implements Procedure {
 
     @Override
     public Operation create(OperationRun run) {
-        return new DefragmentOperation(run, gates);
+        return new DefragmentOperation(run, localEtcd, lifecycle, gates);
     }
 }

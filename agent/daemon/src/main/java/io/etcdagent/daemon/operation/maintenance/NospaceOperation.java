@@ -3,8 +3,10 @@ package io.etcdagent.daemon.operation.maintenance;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -13,6 +15,9 @@ import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NospaceGates;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
@@ -61,6 +66,12 @@ final class NospaceOperation extends Operation {
 
     private static final NextStep RETRY = new NextStep("To try again", "etcd-agentctl alarms clear");
 
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final RestartLock lock;
+    private final GateCheck stopGates;
+    private final Duration verifyTimeout;
     private final EtcdFailover etcd;
     private final StorageLimits storage;
     private final String probeKey;
@@ -71,8 +82,24 @@ final class NospaceOperation extends Operation {
     /** The failed disk space gates of the members that need defragmentation but were skipped. */
     private final List<GateView> diskSpaceFailures = new ArrayList<>();
 
-    NospaceOperation(OperationRun run, EtcdFailover etcd, StorageLimits storage, String probeKey) {
+    NospaceOperation(
+            OperationRun run,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            RestartLock lock,
+            GateCheck stopGates,
+            Duration verifyTimeout,
+            EtcdFailover etcd,
+            StorageLimits storage,
+            String probeKey) {
         super(run);
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
+        this.lock = lock;
+        this.stopGates = stopGates;
+        this.verifyTimeout = verifyTimeout;
         this.etcd = etcd;
         this.storage = storage;
         this.probeKey = probeKey;
@@ -130,21 +157,20 @@ final class NospaceOperation extends Operation {
         return Gate.failed(NospaceGates.check(new NospaceGates.NospaceContext(
                 cluster,
                 cluster.servingVoters().isEmpty() ? Optional.empty() : lockQueue(),
-                deps.gates().recordState(cluster, disruption -> false))));
+                stopGates.recordState(cluster, disruption -> false))));
     }
 
     private Optional<List<String>> lockQueue() {
         try {
-            return Optional.of(deps.lock().queue().entries().stream()
-                    .map(deps.lock()::describe)
-                    .toList());
+            return Optional.of(
+                    lock.queue().entries().stream().map(lock::describe).toList());
         } catch (CoordinationException e) {
             return Optional.empty();
         }
     }
 
     private ClusterView requireGates() throws OperationAbortedException {
-        ClusterView cluster = deps.cluster();
+        ClusterView cluster = observer.observeCluster();
         List<GateView> failedGates = failedGates(cluster);
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);
@@ -157,7 +183,7 @@ final class NospaceOperation extends Operation {
      * has been compacted.
      */
     private ClusterView recheckGates(int defragmented) throws OperationAbortedException {
-        ClusterView cluster = deps.cluster();
+        ClusterView cluster = observer.observeCluster();
         List<GateView> failedGates = failedGates(cluster);
         if (!failedGates.isEmpty()) {
             throw retryable(notCleared("A gate failed during the operation.", defragmented), failedGates);
@@ -264,7 +290,7 @@ final class NospaceOperation extends Operation {
     /** Blocks until the local member has removed the compacted revisions from its database file. */
     private void compact(long revision) throws EtcdException {
         try {
-            deps.localMember().compact(revision, COMPACT_TIMEOUT);
+            localEtcd.connection().compact(revision, COMPACT_TIMEOUT);
         } catch (EtcdException e) {
             // A concurrent compaction by another client is equally good.
             if (e.kind() != EtcdException.Kind.COMPACTED) {
@@ -300,7 +326,7 @@ final class NospaceOperation extends Operation {
     private boolean defragment(MemberObservation observation, int defragmented)
             throws OperationAbortedException, InterruptedException {
         String label = observation.member().label();
-        EtcdConnection member = deps.connections().get(observation.endpoint().orElseThrow());
+        EtcdConnection member = connections.get(observation.endpoint().orElseThrow());
         MemberStatus status = observation.status().orElseThrow();
         long before = status.dbSize();
         Optional<String> error;
@@ -366,7 +392,7 @@ final class NospaceOperation extends Operation {
                         + " (quota-backend-bytes) in etcd's settings on every host.")
                 .withNext(
                         "After raising the quota, run on one host at a time",
-                        "systemctl restart " + deps.unit().name())
+                        "systemctl restart " + localEtcd.unit().name())
                 .withNext("After each restart, wait until all members are healthy", "etcd-agentctl members")
                 .withNext(RETRY);
     }
@@ -378,7 +404,7 @@ final class NospaceOperation extends Operation {
      */
     private void awaitCompacted(EtcdConnection member) throws EtcdException, InterruptedException {
         AtomicLong previousInUse = new AtomicLong(-1);
-        run.poller(COMPACTION_POLL_INTERVAL).await(deps.time().after(COMPACT_TIMEOUT), () -> {
+        run.poller(COMPACTION_POLL_INTERVAL).await(run.time().after(COMPACT_TIMEOUT), () -> {
             long inUse = member.status(CALL_TIMEOUT).dbSizeInUse();
             return previousInUse.getAndSet(inUse) == inUse;
         });
@@ -386,10 +412,10 @@ final class NospaceOperation extends Operation {
 
     private void awaitAllHealthy(String label, Optional<String> error, int defragmented)
             throws OperationAbortedException, InterruptedException {
-        List<GateView> failedGates = run.poller(POLL_INTERVAL)
-                .poll(deps.time().after(deps.verifyTimeout()), this::checkHealthGates, List::isEmpty);
+        List<GateView> failedGates =
+                run.poller(POLL_INTERVAL).poll(run.time().after(verifyTimeout), this::checkHealthGates, List::isEmpty);
         if (!failedGates.isEmpty()) {
-            String cause = "The cluster is not healthy " + deps.verifyTimeout().toSeconds()
+            String cause = "The cluster is not healthy " + verifyTimeout.toSeconds()
                     + " s after the defragmentation of " + label + ".";
             throw retryable(DefragmentOperation.withRequestError(notCleared(cause, defragmented), error), failedGates);
         }
@@ -397,7 +423,7 @@ final class NospaceOperation extends Operation {
 
     /** Returns the failed health gates, and reports them as progress. */
     private List<GateView> checkHealthGates() {
-        List<GateView> failedGates = failedGates(deps.cluster()).stream()
+        List<GateView> failedGates = failedGates(observer.observeCluster()).stream()
                 .filter(gate -> gate.is(GateId.CLUSTER_REACHABLE) || gate.is(GateId.ALL_MEMBERS_HEALTHY))
                 .toList();
         if (!failedGates.isEmpty()) {
@@ -436,8 +462,7 @@ final class NospaceOperation extends Operation {
             }
             for (MemberObservation observation : votersLeaderLast(cluster)) {
                 // A member whose file is still too large rejects the write and raises the alarm again.
-                EtcdConnection member =
-                        deps.connections().get(observation.endpoint().orElseThrow());
+                EtcdConnection member = connections.get(observation.endpoint().orElseThrow());
                 member.commit(Transaction.begin().put(probeKey, ""), CALL_TIMEOUT);
                 member.commit(Transaction.begin().delete(probeKey), CALL_TIMEOUT);
             }

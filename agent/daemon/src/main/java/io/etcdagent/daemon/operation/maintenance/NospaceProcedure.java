@@ -1,8 +1,12 @@
 package io.etcdagent.daemon.operation.maintenance;
 
 import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationGates;
@@ -10,20 +14,39 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.Procedure;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
+import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.Supplier;
 
 /** Plugs {@link NospaceOperation} into the engine. */
 public final class NospaceProcedure implements Procedure {
 
-    private final Supplier<Optional<LocalNode>> node;
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final RestartLock lock;
+    private final GateCheck stopGates;
+    private final Duration verifyTimeout;
     private final EtcdFailover etcd;
     private final StorageLimits storage;
     private final String probeKey;
 
-    public NospaceProcedure(Dependencies deps, EtcdFailover etcd, StorageLimits storage, Keys keys) {
-        this.node = deps.node();
+    public NospaceProcedure(
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            RestartLock lock,
+            GateCheck stopGates,
+            Duration verifyTimeout,
+            EtcdFailover etcd,
+            StorageLimits storage,
+            Keys keys) {
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
+        this.lock = lock;
+        this.stopGates = stopGates;
+        this.verifyTimeout = verifyTimeout;
         this.etcd = etcd;
         this.storage = storage;
         this.probeKey = keys.spaceCheck();
@@ -36,7 +59,7 @@ public final class NospaceProcedure implements Procedure {
 
     @Override
     public Optional<LocalNode> localNode() {
-        return node.get();
+        return localEtcd.node();
     }
 
     @Override
@@ -51,6 +74,7 @@ public final class NospaceProcedure implements Procedure {
 
     @Override
     public Operation create(OperationRun run) {
-        return new NospaceOperation(run, etcd, storage, probeKey);
+        return new NospaceOperation(
+                run, localEtcd, observer, connections, lock, stopGates, verifyTimeout, etcd, storage, probeKey);
     }
 }

@@ -2,12 +2,15 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.MemberStart;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
@@ -90,16 +93,29 @@ final class MemberReplacement {
     }
 
     private final OperationRun run;
-    private final Dependencies deps;
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final MemberLifecycle lifecycle;
     private final EtcdFailover etcd;
     private final MemberData memberData;
 
     private volatile boolean awaitingAcknowledgement;
     private volatile boolean acknowledged;
 
-    MemberReplacement(OperationRun run, EtcdFailover etcd, MemberData memberData) {
+    MemberReplacement(
+            OperationRun run,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            MemberLifecycle lifecycle,
+            EtcdFailover etcd,
+            MemberData memberData) {
         this.run = run;
-        this.deps = run.deps();
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
+        this.lifecycle = lifecycle;
         this.etcd = etcd;
         this.memberData = memberData;
     }
@@ -141,7 +157,7 @@ final class MemberReplacement {
                 // Rewritten because the member list may have changed.
                 writeJoinSettings();
                 run.advance(Phase.START, "starting etcd without data");
-                MemberStart member = MemberStart.of(run);
+                MemberStart member = lifecycle.newStart(run);
                 member.startIfNotRunning();
                 awaitCaughtUp(member);
                 if (!plan().staysLearner()) {
@@ -218,7 +234,7 @@ final class MemberReplacement {
         ReplacementPlan plan = plan();
         try {
             // A reboot or the rescue timer may have started etcd with the old data.
-            deps.unit().stop(SafeStop.STOP_TIMEOUT);
+            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
             throw new RetryLaterException("Cannot stop etcd", e);
         }
@@ -235,7 +251,7 @@ final class MemberReplacement {
     private void writeJoinSettings() throws RetryLaterException, InterruptedException {
         String initialCluster = awaitContext().initialCluster();
         try {
-            deps.unit().joinSettings().write(initialCluster);
+            localEtcd.unit().joinSettings().write(initialCluster);
         } catch (UnitException e) {
             throw new RetryLaterException("Cannot write the join settings", e);
         }
@@ -247,7 +263,7 @@ final class MemberReplacement {
         boolean recreated = !oldData().isEmpty() && memberData.sizeBytes() > 0;
         try {
             List<Path> moved = memberData.moveAside(
-                    run.checkpoint().memberId(), recreated ? OperationRun.nowInSeconds(deps.time()) : startedAt());
+                    run.checkpoint().memberId(), recreated ? OperationRun.nowInSeconds(run.time()) : startedAt());
             run.reportProgress(
                     moved.isEmpty()
                             ? "no data to move aside"
@@ -333,11 +349,11 @@ final class MemberReplacement {
     private void awaitCaughtUp(MemberStart member) throws RetryLaterException, InterruptedException {
         run.advance(Phase.CATCH_UP, "waiting for the new member to catch up");
         CatchUp catchUp = new CatchUp(run.node().member());
-        Deadline nextProgressReport = deps.time().after(PROGRESS_INTERVAL);
+        Deadline nextProgressReport = run.time().after(PROGRESS_INTERVAL);
         Deadline deadline = newDeadline();
         while (true) {
             run.sleep(POLL_INTERVAL);
-            CatchUp.Progress progress = catchUp.update(deps.cluster(), memberData.sizeBytes());
+            CatchUp.Progress progress = catchUp.update(observer.observeCluster(), memberData.sizeBytes());
             if (progress.done()) {
                 return;
             }
@@ -347,19 +363,19 @@ final class MemberReplacement {
             }
             if (deadline.isExpired()) {
                 throw new RetryLaterException(run.node().label() + " has made no progress for "
-                        + deps.verifyTimeout().toSeconds() + " s: " + progress.message() + "."
+                        + lifecycle.verifyTimeout().toSeconds() + " s: " + progress.message() + "."
                         + lastLogLine().map(line -> " Last log line: " + line).orElse(""));
             }
             if (nextProgressReport.isExpired()) {
                 run.reportProgress(progress.message());
-                nextProgressReport = deps.time().after(PROGRESS_INTERVAL);
+                nextProgressReport = run.time().after(PROGRESS_INTERVAL);
             }
         }
     }
 
     private Optional<String> lastLogLine() {
         try {
-            return deps.unit().logTail(1).stream().findFirst();
+            return localEtcd.unit().logTail(1).stream().findFirst();
         } catch (UnitException e) {
             return Optional.empty();
         }
@@ -382,7 +398,7 @@ final class MemberReplacement {
 
     private OperationResult verify() throws RetryLaterException, InterruptedException {
         run.advance(Phase.VERIFY, "waiting for the start gates");
-        List<GateView> failedGates = MemberStart.of(run).startAndAwaitHealthy(newDeadline());
+        List<GateView> failedGates = lifecycle.newStart(run).startAndAwaitHealthy(newDeadline());
         if (!failedGates.isEmpty()) {
             return unfinished(run.node().label() + " has joined the cluster but is not healthy.")
                     .withGates(failedGates);
@@ -412,7 +428,7 @@ final class MemberReplacement {
                     healthy.withDetail(
                             "Its data matches that of " + equal.peer() + " at revision " + equal.revision() + "."));
         }
-        MemberStart member = MemberStart.of(run);
+        MemberStart member = lifecycle.newStart(run);
         if (result instanceof ComparisonResult.Inconclusive inconclusive) {
             // etcd may have crashed during the first full scan of its database file.
             List<GateView> failedGates = member.startAndAwaitHealthy(newDeadline());
@@ -450,18 +466,17 @@ final class MemberReplacement {
         MemberId member = run.node().member();
         Deadline deadline = newDeadline();
         while (true) {
-            long startNanos = deps.time().nanos();
+            long startNanos = run.time().nanos();
             ClusterView cluster = awaitContext().cluster();
             CompletableFuture<ComparisonResult> future = new CompletableFuture<>();
             run.callWithHeartbeat(
-                    "compare", () -> future.complete(DataComparison.compare(member, cluster, deps.connections())));
+                    "compare", () -> future.complete(DataComparison.compare(member, cluster, connections)));
             ComparisonResult result = future.join();
             if (!(result instanceof ComparisonResult.Inconclusive inconclusive) || deadline.isExpired()) {
                 return result;
             }
             run.reportProgress("retrying: " + inconclusive.reason());
-            Deadline nextAttempt =
-                    deps.time().after(Duration.ofNanos(deps.time().nanos() - startNanos));
+            Deadline nextAttempt = run.time().after(Duration.ofNanos(run.time().nanos() - startNanos));
             do {
                 sleep(POLL_INTERVAL);
             } while (!nextAttempt.isExpired());
@@ -485,8 +500,8 @@ final class MemberReplacement {
         return run.finish(
                 "removing the join settings, the rescue timer and the disruption record",
                 () -> {
-                    deps.unit().joinSettings().clear();
-                    deps.unit().rescueTimer().disarm();
+                    localEtcd.unit().joinSettings().clear();
+                    localEtcd.unit().rescueTimer().disarm();
                     run.removeRecord();
                 },
                 OperationResult.of(state, notice));
@@ -499,7 +514,7 @@ final class MemberReplacement {
         Optional<EtcdException> error = poller().poll(newDeadline(), () -> attempt(step), Optional::isEmpty);
         if (error.isPresent()) {
             throw new RetryLaterException(
-                    "Cannot " + action + " within " + deps.verifyTimeout().toSeconds() + " s", error.get());
+                    "Cannot " + action + " within " + lifecycle.verifyTimeout().toSeconds() + " s", error.get());
         }
     }
 
@@ -520,8 +535,8 @@ final class MemberReplacement {
     }
 
     private Optional<ReplacementContext> observeContext() {
-        ClusterView cluster = deps.cluster();
-        Optional<ConfiguredMember> configured = deps.configured().get();
+        ClusterView cluster = observer.observeCluster();
+        Optional<ConfiguredMember> configured = localEtcd.configuredMember();
         return configured.isPresent() && cluster.members().isPresent() && !cluster.isListStale()
                 ? Optional.of(new ReplacementContext(configured.get(), cluster))
                 : Optional.empty();
@@ -529,7 +544,7 @@ final class MemberReplacement {
 
     /** Returns the deadline by which a step must make progress. */
     private Deadline newDeadline() {
-        return deps.time().after(deps.verifyTimeout());
+        return run.time().after(lifecycle.verifyTimeout());
     }
 
     private Poller poller() {

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyPage;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -22,7 +23,8 @@ import io.etcdagent.daemon.gates.RebuildGates.LocalState;
 import io.etcdagent.daemon.gates.RebuildGates.Peer;
 import io.etcdagent.daemon.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.datadir.wal.WalWrites;
 import java.io.IOException;
 import java.net.URI;
@@ -78,19 +80,25 @@ public final class RebuildCheck {
         }
     }
 
-    private final Dependencies deps;
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
     private final RestoredData restoredData;
     private final OtherClusters otherClusters;
     private final Function<ClusterId, HighWater> highWaters;
     private final String probeKey;
 
     RebuildCheck(
-            Dependencies deps,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
             RestoredData restoredData,
             OtherClusters otherClusters,
             Function<ClusterId, HighWater> highWaters,
             String probeKey) {
-        this.deps = deps;
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
         this.restoredData = restoredData;
         this.otherClusters = otherClusters;
         this.highWaters = highWaters;
@@ -105,7 +113,7 @@ public final class RebuildCheck {
     RebuildEvidence collect(
             RebuildParameters parameters, Optional<PreStopState> preStopState, Optional<String> corruption) {
         Optional<String> backup = Optional.ofNullable(parameters.backup());
-        HealthObservation observation = deps.freshLook().get();
+        HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
         Map<URI, MemberList> conflictingClusters = otherClusters.scan();
         HighWater highWater = cluster.members()
@@ -162,7 +170,7 @@ public final class RebuildCheck {
                         corruption,
                         new Confirmation(
                                 clusterName(cluster), Optional.ofNullable(parameters.cluster()), parameters.dryRun()),
-                        deps.unit().manualCommands()),
+                        localEtcd.unit().manualCommands()),
                 local);
     }
 
@@ -176,7 +184,7 @@ public final class RebuildCheck {
         return restoredData
                 .clusterToken()
                 .or(() -> cluster.members().map(list -> list.clusterId().hex()))
-                .or(() -> deps.configured().get().map(ConfiguredMember::name))
+                .or(() -> localEtcd.configuredMember().map(ConfiguredMember::name))
                 .orElse("unknown");
     }
 
@@ -218,7 +226,7 @@ public final class RebuildCheck {
     }
 
     private Peer probe(URI peerUrl) {
-        Liveness liveness = switch (deps.connections().probePort(peerUrl, PORT_TIMEOUT)) {
+        Liveness liveness = switch (connections.probePort(peerUrl, PORT_TIMEOUT)) {
             case OPEN -> Liveness.ALIVE;
             case REFUSED -> Liveness.DEAD;
             case UNKNOWN -> Liveness.UNKNOWN;
@@ -233,7 +241,7 @@ public final class RebuildCheck {
         }
         byte[] key = probeKey.getBytes(StandardCharsets.UTF_8);
         try {
-            return deps.connections()
+            return connections
                     .get(member.endpoint().orElseThrow())
                     .page(
                             new PageRequest(key, new byte[0], 1, 0, true, true),

@@ -13,8 +13,10 @@ import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
+import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.MemberStart;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationEvents;
@@ -70,6 +72,9 @@ final class RebuildOperation extends Operation {
                     + " (requires etcd 3.4.27 or 3.5.10). Restart every client that watches etcd, such as"
                     + " kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
+    private final LocalEtcd localEtcd;
+    private final Coordination coordination;
+    private final MemberLifecycle lifecycle;
     private final ReplacementProcedure procedure;
     private final RebuildCheck check;
     private final RestoredData restoredData;
@@ -88,12 +93,18 @@ final class RebuildOperation extends Operation {
 
     RebuildOperation(
             OperationRun run,
+            LocalEtcd localEtcd,
+            Coordination coordination,
+            MemberLifecycle lifecycle,
             ReplacementProcedure procedure,
             RebuildCheck check,
             RestoredData restoredData,
             OtherClusters otherClusters,
             String rebuildKey) {
         super(run);
+        this.localEtcd = localEtcd;
+        this.coordination = coordination;
+        this.lifecycle = lifecycle;
         this.procedure = procedure;
         this.check = check;
         this.restoredData = restoredData;
@@ -186,7 +197,7 @@ final class RebuildOperation extends Operation {
             run.timerRenewal().arm();
         }
         try {
-            deps.unit().stop(SafeStop.STOP_TIMEOUT);
+            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
             throw OperationAbortedException.failed("Cannot stop etcd", e);
         }
@@ -197,7 +208,7 @@ final class RebuildOperation extends Operation {
         DataSource source = evidence.context().source();
         run.reportProgress("restoring " + source.description() + "; " + describeLoss(evidence));
         long bump =
-                RestoredData.targetRevision(evidence.maxRevision(), deps.time().now()) - source.revision();
+                RestoredData.targetRevision(evidence.maxRevision(), run.time().now()) - source.revision();
         AtomicLong revision = new AtomicLong();
         try {
             run.callWithHeartbeat("restore", () -> revision.set(restoredData.restore(backup, run.id(), bump)));
@@ -221,14 +232,14 @@ final class RebuildOperation extends Operation {
                 .orElseThrow(() -> OperationAbortedException.failed("The staged data is missing."));
         requireNoStartSince(manifest);
         requireGates(manifest.parameters(), Optional.of(manifest.preStopState()));
-        deps.unit().rescueTimer().disarm();
+        localEtcd.unit().rescueTimer().disarm();
         requireNoStartSince(manifest);
         run.commit();
     }
 
     private void requireNoStartSince(RebuildManifest manifest)
             throws OperationAbortedException, UnitException, IOException {
-        if (!deps.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
+        if (!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
             throw OperationAbortedException.failed(
                     Notice.of("etcd was started after the new data was staged and may have accepted writes.")
                             .withNext("To check whether a rebuild is still needed", "etcd-agentctl health"));
@@ -257,7 +268,7 @@ final class RebuildOperation extends Operation {
     private List<GateView> checkGates(RebuildEvidence evidence) {
         List<GateView> gates =
                 new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), GateCheck.overrides(run.request())));
-        gates.add(NextStartGate.checkReplacement(deps.preflight().get(), OperationKind.REBUILD));
+        gates.add(NextStartGate.checkReplacement(localEtcd.runPreflight(), OperationKind.REBUILD));
         return gates;
     }
 
@@ -269,20 +280,20 @@ final class RebuildOperation extends Operation {
         if (!run.checkpoint().hasReachedStart()) {
             // An etcd that starts between the renames would create a new WAL, so disarm the timer. A reboot may already
             // have started etcd.
-            deps.unit().rescueTimer().disarm();
-            deps.unit().stop(SafeStop.STOP_TIMEOUT);
+            localEtcd.unit().rescueTimer().disarm();
+            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
             restoredData.install(oldDataSuffix());
             // Arm the timer before writing the checkpoint, which may hang or fail on a bad disk.
             run.timerRenewal().arm();
             run.advanceDurably(Phase.START, "starting etcd as the only member of a new cluster");
         }
-        deps.starter().startOrFail();
+        lifecycle.starter().startOrFail();
         // Renew the timer only after the start: an agent that cannot start etcd must let it elapse.
         run.timerRenewal().ensureStarted();
-        Deadline deadline = deps.time().after(deps.verifyTimeout());
+        Deadline deadline = run.time().after(lifecycle.verifyTimeout());
         joinNewCluster(deadline);
         run.advance(Phase.VERIFY, "waiting for the start gates");
-        List<GateView> failedGates = MemberStart.of(run).startAndAwaitHealthy(deadline);
+        List<GateView> failedGates = lifecycle.newStart(run).startAndAwaitHealthy(deadline);
         if (!failedGates.isEmpty()) {
             return unfinished(run.node().label() + " has formed a new cluster but is not healthy yet.")
                     .withGates(failedGates);
@@ -294,8 +305,8 @@ final class RebuildOperation extends Operation {
         return run.finish(
                 "removing the rescue timer and the state of the old cluster",
                 () -> {
-                    deps.unit().rescueTimer().disarm();
-                    deps.unit().joinSettings().clear();
+                    localEtcd.unit().rescueTimer().disarm();
+                    localEtcd.unit().joinSettings().clear();
                     removeOldRecord();
                     restoredData.deleteStaged();
                 },
@@ -311,7 +322,7 @@ final class RebuildOperation extends Operation {
         manifest.map(RebuildOperation::describeRevision).ifPresent(details::add);
         restoredData.findMovedAside(oldDataSuffix()).forEach(path -> details.add("The old data is kept in " + path));
         String joinCommand =
-                OtherClusters.joinCommand(deps.unit().manualCommands().unit());
+                OtherClusters.joinCommand(localEtcd.unit().manualCommands().unit());
         if (conflictingClusters.isEmpty()) {
             return OperationResult.of(
                     OperationState.SUCCEEDED,
@@ -347,7 +358,9 @@ final class RebuildOperation extends Operation {
         RebuildRecord record =
                 new RebuildRecord(run.node().cluster().hex(), manifest.sourceRevision(), manifest.sourceIndex());
         try {
-            deps.localMember().commit(Transaction.begin().put(rebuildKey, VersionedJson.write(record)), CALL_TIMEOUT);
+            localEtcd
+                    .connection()
+                    .commit(Transaction.begin().put(rebuildKey, VersionedJson.write(record)), CALL_TIMEOUT);
         } catch (EtcdException e) {
             log.warn("Cannot write {}: {}", rebuildKey, e.getMessage());
         }
@@ -368,7 +381,7 @@ final class RebuildOperation extends Operation {
 
     private Optional<EtcdException> tryJoinNewCluster() {
         try {
-            EtcdConnection member = deps.localMember();
+            EtcdConnection member = localEtcd.connection();
             member.linearizableRead(CALL_TIMEOUT);
             MemberList members = member.members(CALL_TIMEOUT);
             run.setMember(members.clusterId(), member.status(CALL_TIMEOUT).memberId());
@@ -383,13 +396,14 @@ final class RebuildOperation extends Operation {
      * Removes a disruption record of the old cluster that was restored with the data. No other agent would remove it.
      */
     private void removeOldRecord() throws CoordinationException {
-        Optional<DisruptionRecord.StoredDisruption> stale = deps.record()
+        Optional<DisruptionRecord.StoredDisruption> stale = coordination
+                .record()
                 .read()
                 .filter(stored -> !stored.disruption()
                         .clusterId()
                         .equals(run.node().cluster().hex()));
         if (stale.isPresent()) {
-            deps.record().clear(stale.get().token());
+            coordination.record().clear(stale.get().token());
         }
     }
 

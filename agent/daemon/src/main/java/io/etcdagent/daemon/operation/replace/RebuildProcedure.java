@@ -5,13 +5,17 @@ import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RebuildGates;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationGates;
@@ -42,15 +46,20 @@ public final class RebuildProcedure extends ReplacementProcedure {
      * @param highWater returns the highest log position that this agent has recorded for a cluster
      */
     public RebuildProcedure(
-            Dependencies deps,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            Coordination coordination,
+            MemberLifecycle lifecycle,
             RestoredData restoredData,
             OtherClusters otherClusters,
             Supplier<Optional<LocalNode>> configuredNode,
             Function<ClusterId, HighWater> highWater,
             Keys keys) {
-        super(deps, restoredData, configuredNode);
+        super(localEtcd, coordination, lifecycle, restoredData, configuredNode);
         this.otherClusters = otherClusters;
-        this.check = new RebuildCheck(deps, restoredData, otherClusters, highWater, keys.spaceCheck());
+        this.check = new RebuildCheck(
+                localEtcd, observer, connections, restoredData, otherClusters, highWater, keys.spaceCheck());
         this.rebuildKey = keys.rebuild();
     }
 
@@ -66,8 +75,8 @@ public final class RebuildProcedure extends ReplacementProcedure {
 
     /** Returns a placeholder node for a host that has lost all state of its cluster. */
     private Optional<LocalNode> nodeWithoutCluster() {
-        return deps.configured()
-                .get()
+        return localEtcd
+                .configuredMember()
                 .map(member ->
                         new LocalNode(new ClusterId(0), member.lastKnownId().orElse(MemberId.NONE), member.name(), ""));
     }
@@ -84,7 +93,8 @@ public final class RebuildProcedure extends ReplacementProcedure {
 
     @Override
     public Operation create(OperationRun run) {
-        return new RebuildOperation(run, this, check, restoredData, otherClusters, rebuildKey);
+        return new RebuildOperation(
+                run, localEtcd, coordination, lifecycle, this, check, restoredData, otherClusters, rebuildKey);
     }
 
     @Override
@@ -99,7 +109,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
             return Optional.empty();
         }
         try {
-            deps.localMember().linearizableRead(READ_TIMEOUT);
+            localEtcd.connection().linearizableRead(READ_TIMEOUT);
             return Optional.empty();
         } catch (EtcdException e) {
             // If the restored data is corrupt, etcd never serves it, so another rebuild must still be accepted.

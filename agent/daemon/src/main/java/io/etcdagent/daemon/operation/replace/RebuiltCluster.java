@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -12,7 +13,7 @@ import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.ConfiguredMember.Membership;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.datadir.wal.WalWrites;
 import io.etcdagent.protocol.DiagnosisId;
 import java.io.IOException;
@@ -30,12 +31,14 @@ final class RebuiltCluster {
     private static final Logger log = LoggerFactory.getLogger(RebuiltCluster.class);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
-    private final Dependencies deps;
+    private final LocalEtcd localEtcd;
+    private final EtcdConnections connections;
     private final RestoredData restoredData;
     private final String rebuildKey;
 
-    RebuiltCluster(Dependencies deps, RestoredData restoredData, String rebuildKey) {
-        this.deps = deps;
+    RebuiltCluster(LocalEtcd localEtcd, EtcdConnections connections, RestoredData restoredData, String rebuildKey) {
+        this.localEtcd = localEtcd;
+        this.connections = connections;
         this.restoredData = restoredData;
         this.rebuildKey = rebuildKey;
     }
@@ -49,7 +52,7 @@ final class RebuiltCluster {
             return false;
         }
         MemberList list = cluster.members().get();
-        Optional<ConfiguredMember> configured = deps.configured().get();
+        Optional<ConfiguredMember> configured = localEtcd.configuredMember();
         if (configured.isEmpty() || !(configured.get().findIn(list) instanceof Membership.Removed)) {
             return false;
         }
@@ -123,7 +126,7 @@ final class RebuiltCluster {
             }
             try {
                 Optional<KeyValue> stored =
-                        deps.connections().get(member.endpoint().orElseThrow()).get(rebuildKey, CALL_TIMEOUT);
+                        connections.get(member.endpoint().orElseThrow()).get(rebuildKey, CALL_TIMEOUT);
                 return stored.isEmpty()
                         ? Optional.empty()
                         : Optional.of(VersionedJson.read(stored.get().value(), RebuildRecord.class, rebuildKey))

@@ -11,8 +11,9 @@ import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
@@ -30,7 +31,8 @@ import org.jspecify.annotations.Nullable;
 /** Evaluates the gates of one recovery. Not thread-safe. */
 final class RecoverGateCheck implements OperationGates {
 
-    private final Dependencies deps;
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
     private final GateCheck coordination;
     private final MemberData memberData;
     private final RebuiltCluster rebuiltCluster;
@@ -38,9 +40,15 @@ final class RecoverGateCheck implements OperationGates {
     /** Diagnosed only once under the lock, because stopping etcd would change the diagnosis. */
     private @Nullable FailureCause failureCause;
 
-    RecoverGateCheck(Dependencies deps, MemberData memberData, RebuiltCluster rebuiltCluster) {
-        this.deps = deps;
-        this.coordination = deps.gates();
+    RecoverGateCheck(
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            GateCheck stopGates,
+            MemberData memberData,
+            RebuiltCluster rebuiltCluster) {
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.coordination = stopGates;
         this.memberData = memberData;
         this.rebuiltCluster = rebuiltCluster;
     }
@@ -52,7 +60,7 @@ final class RecoverGateCheck implements OperationGates {
 
     @Override
     public List<GateView> dryRun(OperationRequest request) {
-        HealthObservation observation = deps.freshLook().get();
+        HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
         Optional<String> deadId = deadMemberId(cluster);
         LockState lockState = coordination.lockState(cluster);
@@ -64,7 +72,7 @@ final class RecoverGateCheck implements OperationGates {
 
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
-        HealthObservation observation = deps.freshLook().get();
+        HealthObservation observation = observer.observe();
         LockState lockState = coordination.heldLockState(claim);
         RecordState recordState = coordination.recordStateUnderLock(run, recordWritten, run.node()::owns);
         if (failureCause == null) {
@@ -78,10 +86,10 @@ final class RecoverGateCheck implements OperationGates {
      * disruption record are checked after the switch.
      */
     List<GateView> beforeJoining(OperationRequest request, ClusterView rebuilt, FailureCause cause) {
-        HealthObservation local = deps.freshLook().get();
+        HealthObservation local = observer.observe();
         if (local.unit().isPresent() && !local.unit().get().isDown()) {
             return List.of(RecoverGates.failStillInOldCluster(
-                    deps.unit().manualCommands().unit()));
+                    localEtcd.unit().manualCommands().unit()));
         }
         HealthObservation observation =
                 new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.observedAt());
@@ -107,23 +115,23 @@ final class RecoverGateCheck implements OperationGates {
                         observation,
                         lockState,
                         recordState,
-                        deps.configured().get(),
+                        localEtcd.configuredMember(),
                         joinBlocker(),
                         memberData.check(deadId, maxDbSize),
                         cause,
-                        deps.unit().manualCommands()),
+                        localEtcd.unit().manualCommands()),
                 GateCheck.overrides(request)));
-        gates.add(NextStartGate.checkReplacement(deps.preflight().get(), OperationKind.RECOVER));
+        gates.add(NextStartGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER));
         return gates;
     }
 
     private Optional<String> deadMemberId(ClusterView cluster) {
-        return LocalNode.memberId(deps.configured().get(), cluster).map(MemberId::hex);
+        return LocalNode.memberId(localEtcd.configuredMember(), cluster).map(MemberId::hex);
     }
 
     private Optional<String> joinBlocker() {
         try {
-            return deps.unit().joinSettings().blocker();
+            return localEtcd.unit().joinSettings().blocker();
         } catch (UnitException e) {
             return Optional.of("cannot read the unit: " + e.getMessage());
         }
@@ -133,7 +141,7 @@ final class RecoverGateCheck implements OperationGates {
         if (rebuiltCluster.isLocalNodeExcluded(observation.cluster())) {
             return rebuiltCluster.failureCause(observation.cluster());
         }
-        DiagnosisReport report = deps.diagnosis().apply(observation);
+        DiagnosisReport report = localEtcd.diagnose(observation);
         return report.findings().isEmpty()
                 ? new FailureCause.Unknown(report.summary() + " etcd's log shows no known error.")
                 : toFailureCause(report.findings().get(0));

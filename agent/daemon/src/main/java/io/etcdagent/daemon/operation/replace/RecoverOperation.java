@@ -7,11 +7,15 @@ import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationEvents;
@@ -48,6 +52,9 @@ final class RecoverOperation extends Operation {
     private static final Set<GateId> REMOVAL_GATES =
             Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_WITHOUT_ME, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
 
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
     private final ReplacementProcedure procedure;
     private final RecoverGateCheck gateCheck;
     private final SafeStop stop;
@@ -58,6 +65,10 @@ final class RecoverOperation extends Operation {
 
     RecoverOperation(
             OperationRun run,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            MemberLifecycle lifecycle,
             ReplacementProcedure procedure,
             RecoverGateCheck gateCheck,
             MemberReplacement replacement,
@@ -65,9 +76,12 @@ final class RecoverOperation extends Operation {
             OtherClusters otherClusters,
             RebuiltCluster rebuiltCluster) {
         super(run);
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
         this.procedure = procedure;
         this.gateCheck = gateCheck;
-        this.stop = new SafeStop(run, gateCheck);
+        this.stop = lifecycle.newStop(run, gateCheck);
         this.replacement = replacement;
         this.memberData = memberData;
         this.otherClusters = otherClusters;
@@ -89,7 +103,7 @@ final class RecoverOperation extends Operation {
             previousCluster = followRebuiltCluster();
             stop.acquireLock();
             stop.awaitGates();
-            ClusterView cluster = deps.cluster();
+            ClusterView cluster = observer.observeCluster();
             Optional<String> warning = previousCluster.isPresent() || rebuiltCluster.isLocalNodeExcluded(cluster)
                     ? rebuiltCluster.newerDataWarning(cluster)
                     : Optional.empty();
@@ -140,7 +154,7 @@ final class RecoverOperation extends Operation {
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);
         }
-        Optional<MemberList> previous = deps.cluster().members();
+        Optional<MemberList> previous = observer.observeCluster().members();
         gateCheck.setFailureCause(cause);
         run.reportProgress("joining cluster " + rebuilt.get().clusterId().hex());
         otherClusters.moveTo(rebuilt.get());
@@ -151,7 +165,7 @@ final class RecoverOperation extends Operation {
     /** Takes a snapshot of a healthy voter, preferring a follower to spare the leader. */
     private void takeSnapshot() throws OperationAbortedException {
         run.enterPhase(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
-        ClusterView cluster = deps.cluster();
+        ClusterView cluster = observer.observeCluster();
         MemberObservation source = cluster.observations().stream()
                 .filter(observation -> !observation.member().learner() && cluster.isHealthy(observation.member()))
                 .min(Comparator.comparing(MemberObservation::isLeader))
@@ -159,7 +173,7 @@ final class RecoverOperation extends Operation {
         String label = source.member().label();
         try {
             VerifiedSnapshot snapshot = memberData.takeSnapshot(
-                    deps.connections().get(source.endpoint().orElseThrow()), run.id(), run.events()::recordHeartbeat);
+                    connections.get(source.endpoint().orElseThrow()), run.id(), run.events()::recordHeartbeat);
             run.reportProgress("saved and verified a snapshot of " + label + " (" + FileSize.format(snapshot.bytes())
                     + ", SHA-256 " + snapshot.sha256() + "): " + snapshot.path());
         } catch (SnapshotException e) {
@@ -189,15 +203,15 @@ final class RecoverOperation extends Operation {
 
     private void stopEtcd() throws OperationAbortedException {
         try {
-            deps.unit().stop(SafeStop.STOP_TIMEOUT);
+            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
             throw OperationAbortedException.failed("Cannot stop etcd", e);
         }
     }
 
     private ReplacementPlan plan() throws OperationAbortedException {
-        ClusterView cluster = deps.cluster();
-        Optional<ConfiguredMember> configured = deps.configured().get();
+        ClusterView cluster = observer.observeCluster();
+        Optional<ConfiguredMember> configured = localEtcd.configuredMember();
         if (configured.isEmpty() || cluster.members().isEmpty()) {
             throw OperationAbortedException.failed("Cannot determine which member to replace.");
         }
@@ -233,7 +247,7 @@ final class RecoverOperation extends Operation {
      * @return the result of this attempt, or empty if the recovery can continue
      */
     private Optional<OperationResult> recheckRemoval() {
-        ClusterView cluster = deps.cluster();
+        ClusterView cluster = observer.observeCluster();
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             // An unconfirmed list could wrongly suggest that the member was already removed.
             return Optional.of(waiting("Cannot read the member list through a quorum."));
@@ -285,9 +299,9 @@ final class RecoverOperation extends Operation {
             gates = gateCheck.beforeJoining(run.request(), cluster, rebuiltCluster.failureCause(cluster));
         } else {
             gates = gateCheck.dryRun(run.request());
-            cluster = deps.cluster();
+            cluster = observer.observeCluster();
         }
-        Optional<ConfiguredMember> configured = deps.configured().get();
+        Optional<ConfiguredMember> configured = localEtcd.configuredMember();
         if (configured.isPresent() && cluster.members().isPresent()) {
             reportPlan(new ReplacementContext(configured.get(), cluster));
         }

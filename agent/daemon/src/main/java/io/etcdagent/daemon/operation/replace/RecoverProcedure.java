@@ -5,13 +5,17 @@ import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RecoverGates;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationGates;
@@ -30,6 +34,9 @@ import java.util.function.Supplier;
 /** Plugs {@link RecoverOperation} into the engine. */
 public final class RecoverProcedure extends ReplacementProcedure {
 
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final GateCheck stopGates;
     private final EtcdFailover etcd;
     private final MemberData memberData;
     private final OtherClusters otherClusters;
@@ -42,18 +49,26 @@ public final class RecoverProcedure extends ReplacementProcedure {
      * @param configuredNode supplies this node according to etcd's settings
      */
     public RecoverProcedure(
-            Dependencies deps,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            Coordination coordination,
+            MemberLifecycle lifecycle,
+            GateCheck stopGates,
             EtcdFailover etcd,
             MemberData memberData,
             RestoredData restoredData,
             OtherClusters otherClusters,
             Supplier<Optional<LocalNode>> configuredNode,
             Keys keys) {
-        super(deps, restoredData, configuredNode);
+        super(localEtcd, coordination, lifecycle, restoredData, configuredNode);
+        this.observer = observer;
+        this.connections = connections;
+        this.stopGates = stopGates;
         this.etcd = etcd;
         this.memberData = memberData;
         this.otherClusters = otherClusters;
-        this.rebuiltCluster = new RebuiltCluster(deps, restoredData, keys.rebuild());
+        this.rebuiltCluster = new RebuiltCluster(localEtcd, connections, restoredData, keys.rebuild());
     }
 
     @Override
@@ -76,27 +91,31 @@ public final class RecoverProcedure extends ReplacementProcedure {
     public Operation create(OperationRun run) {
         return new RecoverOperation(
                 run,
+                localEtcd,
+                observer,
+                connections,
+                lifecycle,
                 this,
                 newGateCheck(),
-                new MemberReplacement(run, etcd, memberData),
+                new MemberReplacement(run, localEtcd, observer, connections, lifecycle, etcd, memberData),
                 memberData,
                 otherClusters,
                 rebuiltCluster);
     }
 
     private RecoverGateCheck newGateCheck() {
-        return new RecoverGateCheck(deps, memberData, rebuiltCluster);
+        return new RecoverGateCheck(localEtcd, observer, stopGates, memberData, rebuiltCluster);
     }
 
     @Override
     Optional<DisruptionRecord.StoredDisruption> readDisruption() throws CoordinationException {
-        return deps.record().read();
+        return coordination.record().read();
     }
 
     @Override
     public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
         otherClusters.followRebuiltCluster();
-        ClusterView cluster = deps.cluster();
+        ClusterView cluster = observer.observeCluster();
         if (cluster.isListStale()) {
             // The quorum may be permanently lost, so a rebuild must still be accepted.
             return Optional.of(new PendingWork.MemberUnhealthy(
@@ -118,8 +137,8 @@ public final class RecoverProcedure extends ReplacementProcedure {
         if (checkpoint.phase() != Phase.ADD || plan == null) {
             return Optional.empty();
         }
-        List<Member> downVoters = deps.configured()
-                .get()
+        List<Member> downVoters = localEtcd
+                .configuredMember()
                 .map(configured -> new ReplacementContext(configured, cluster).votersBlockingAdd(plan))
                 .orElse(List.of());
         try {

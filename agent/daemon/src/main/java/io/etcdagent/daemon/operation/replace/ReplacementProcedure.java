@@ -6,9 +6,11 @@ import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.HarmfulStartException;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationResult;
@@ -27,12 +29,21 @@ abstract class ReplacementProcedure implements ResumableProcedure {
 
     private static final Logger log = LoggerFactory.getLogger(ReplacementProcedure.class);
 
-    final Dependencies deps;
+    final LocalEtcd localEtcd;
+    final Coordination coordination;
+    final MemberLifecycle lifecycle;
     final RestoredData restoredData;
     private final Supplier<Optional<LocalNode>> configuredNode;
 
-    ReplacementProcedure(Dependencies deps, RestoredData restoredData, Supplier<Optional<LocalNode>> configuredNode) {
-        this.deps = deps;
+    ReplacementProcedure(
+            LocalEtcd localEtcd,
+            Coordination coordination,
+            MemberLifecycle lifecycle,
+            RestoredData restoredData,
+            Supplier<Optional<LocalNode>> configuredNode) {
+        this.localEtcd = localEtcd;
+        this.coordination = coordination;
+        this.lifecycle = lifecycle;
         this.restoredData = restoredData;
         this.configuredNode = configuredNode;
     }
@@ -49,7 +60,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         return new LocalNode(
                 node.map(LocalNode::cluster).orElseGet(() -> ClusterId.parse(checkpoint.clusterId())),
                 MemberId.parse(checkpoint.memberId()),
-                deps.configured().get().map(ConfiguredMember::name).orElse("local member"),
+                localEtcd.configuredMember().map(ConfiguredMember::name).orElse("local member"),
                 node.map(LocalNode::host).orElse(""));
     }
 
@@ -62,19 +73,19 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         restoredData.deleteStaged();
         if (PhaseRules.mayHaveArmedTimer(checkpoint.phase())) {
             try {
-                deps.unit().rescueTimer().disarm();
+                localEtcd.unit().rescueTimer().disarm();
                 if (checkpoint.isCommittedReplacement()) {
                     // Otherwise the join settings belong to a previous recovery, which still needs them.
-                    deps.unit().joinSettings().clear();
+                    localEtcd.unit().joinSettings().clear();
                 }
             } catch (UnitException e) {
                 log.warn("{}", e.getMessage());
             }
         }
         if (stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operationId())) {
-            deps.record().clear(stored.get().token());
+            coordination.record().clear(stored.get().token());
         }
-        deps.journal().write(checkpoint.afterUndo(OperationState.FAILED));
+        coordination.store().write(checkpoint.afterUndo(OperationState.FAILED));
         log.warn(
                 "Operation {} on member {} ended without changing anything. To retry, run: etcd-agentctl {}",
                 checkpoint.operationId(),
@@ -86,7 +97,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     OperationResult undo(OperationRun run, OperationAbortedException reason) {
         if (run.checkpoint().mayHaveStoppedEtcd() && !run.wasKeptDown()) {
             try {
-                deps.starter().start();
+                lifecycle.starter().start();
             } catch (HarmfulStartException e) {
                 run.reportProgress("etcd was not restarted. " + e.getMessage());
             } catch (UnitException e) {

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.Acceptance;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.Member;
@@ -16,8 +17,10 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.Notice;
 import java.net.URI;
@@ -35,7 +38,13 @@ import java.util.stream.Collectors;
  * other running clusters are still detected and reported.
  */
 public record RollbackAcceptance(
-        Dependencies deps, OtherClusters otherClusters, RollbackDetector detector, RolloutAborter rollouts) {
+        LocalEtcd localEtcd,
+        ClusterObserver observer,
+        EtcdConnections connections,
+        Time time,
+        OtherClusters otherClusters,
+        RollbackDetector detector,
+        RolloutAborter rollouts) {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
@@ -57,10 +66,10 @@ public record RollbackAcceptance(
     public AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefusedException {
         otherClusters.scan();
         // Observe twice: after a restart of etcd, the first observation only identifies the cluster at each address.
-        deps.cluster();
-        ClusterView cluster = deps.cluster();
+        observer.observeCluster();
+        ClusterView cluster = observer.observeCluster();
         MemberList restored = selectRestoredCluster(
-                cluster, force, deps.unit().manualCommands().unit());
+                cluster, force, localEtcd.unit().manualCommands().unit());
         boolean hasNewId = cluster.clusterMismatch().isPresent();
         try {
             Map<Member, EtcdConnection> serving = servingVoters(restored, cluster);
@@ -147,11 +156,11 @@ public record RollbackAcceptance(
         for (Member member : restored.voters()) {
             List<URI> urls = new ArrayList<>();
             if (member.id().equals(localId)) {
-                urls.add(deps.localEndpoint());
+                urls.add(localEtcd.endpoint());
             }
             urls.addAll(member.clientUrls());
             urls.stream()
-                    .map(deps.connections()::get)
+                    .map(connections::get)
                     .filter(connection -> isServing(connection, member, restored))
                     .findFirst()
                     .ifPresent(connection -> serving.put(member, connection));
@@ -222,7 +231,7 @@ public record RollbackAcceptance(
                 .flatMap(RollbackDetector::parseAcceptance)
                 .map(Acceptance::generation)
                 .orElse(0L);
-        return Math.max(deps.time().now().toEpochMilli(), Math.max(stored, detector.acceptedGeneration()) + 1);
+        return Math.max(time.now().toEpochMilli(), Math.max(stored, detector.acceptedGeneration()) + 1);
     }
 
     private static String names(List<Member> members) {

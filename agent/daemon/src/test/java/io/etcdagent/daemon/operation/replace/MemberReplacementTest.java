@@ -12,13 +12,13 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.gates.ConfiguredMember;
-import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.EngineFixture;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.RecordingUnit;
 import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.operation.TestEngine;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.Observations;
@@ -117,37 +117,25 @@ final class MemberReplacementTest {
     private MemberReplacement replacement() {
         OperationCheckpoint checkpoint = EngineFixture.checkpoint(OperationKind.RECOVER, Phase.COMPARE, null, null)
                 .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
-        Dependencies dependencies = dependencies();
+        TestEngine engine = engine();
         MemberReplacement replacement = new MemberReplacement(
-                EngineFixture.resume(checkpoint, dependencies),
-                new EtcdFailover(() -> List.of(dependencies.localMember()), Duration.ofSeconds(1), System::nanoTime),
+                engine.newRun(checkpoint),
+                engine.localEtcd(),
+                engine.observer(),
+                engine.connections(),
+                engine.lifecycle(),
+                new EtcdFailover(
+                        () -> List.of(engine.localEtcd().connection()), Duration.ofSeconds(1), System::nanoTime),
                 new MemberData(Optional.empty(), Path.of("/nowhere"), time));
         onSleep = replacement::acknowledge;
         return replacement;
     }
 
-    private Dependencies dependencies() {
+    private TestEngine engine() {
         ConfiguredMember m1 = ClusterFixture.configured("m1", Optional.of(NODE.member()), ClusterFixture.peerUrl(1));
-        Dependencies defaults = new EngineFixture(
-                        new FakeConnections(), Observations.endpoint(2), Duration.ofSeconds(1))
-                .with(unit, this::observe, new InMemoryOperationStore(), time);
-        return new Dependencies(
-                defaults.unit(),
-                defaults.preflight(),
-                defaults.steps(),
-                defaults.boot(),
-                defaults.freshLook(),
-                defaults.lock(),
-                defaults.record(),
-                defaults.journal(),
-                defaults.connections(),
-                defaults.localEndpoint(),
-                () -> Optional.of(m1),
-                defaults.node(),
-                defaults.diagnosis(),
-                defaults.verifyTimeout(),
-                defaults.stepTimeout(),
-                defaults.time());
+        return new EngineFixture(new FakeConnections(), Observations.endpoint(2), Duration.ofSeconds(1))
+                .newEngine(unit, this::observe, new InMemoryOperationStore(), time)
+                .withConfiguredMember(m1);
     }
 
     private HealthObservation observe() {

@@ -1,0 +1,44 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.protocol.Notice;
+import java.io.IOException;
+import java.util.Optional;
+
+/** An {@link OperationStore} backed by one JSON file. */
+final class FileOperationStore implements OperationStore {
+
+    private final AtomicFile file;
+
+    FileOperationStore(AtomicFile file) {
+        this.file = file;
+    }
+
+    @Override
+    public Optional<OperationCheckpoint> read() throws OperationStoreException {
+        try {
+            Optional<String> json = file.read();
+            return json.isEmpty()
+                    ? Optional.empty()
+                    : Optional.of(
+                            VersionedJson.read(json.get(), OperationCheckpoint.class, "the checkpoint " + file.path()));
+        } catch (IOException | CoordinationException e) {
+            Notice notice = Notice.of("Cannot read the checkpoint " + file.path() + ": " + e.getMessage())
+                    .withDetail(
+                            "Operations on this node are blocked until the file is moved aside and the agent is restarted.")
+                    .withNext("To move it aside", "mv " + file.path() + " " + file.path() + ".aside");
+            throw new OperationStoreException(notice, e);
+        }
+    }
+
+    @Override
+    public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
+        try {
+            file.write(VersionedJson.write(checkpoint));
+        } catch (IOException e) {
+            throw new OperationStoreException("Cannot write the checkpoint " + file.path() + ": " + e.getMessage(), e);
+        }
+    }
+}

@@ -1,0 +1,120 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Phase;
+import java.time.Duration;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs the operator's hook while etcd is down.
+ *
+ * @param timeout how long a hook may run, which is also how long a host may take to reboot
+ */
+public record HookRunner(Hooks hooks, Duration timeout) {
+
+    private static final Logger log = LoggerFactory.getLogger(HookRunner.class);
+
+    /** How long a hook may take to exit once it is asked to stop. */
+    static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
+
+    private static final Duration MAX_POLL_INTERVAL = Duration.ofMillis(500);
+
+    /** Polling starts fast, so that a short hook does not prolong the downtime. */
+    private static final Duration INITIAL_POLL_INTERVAL = MAX_POLL_INTERVAL.dividedBy(16);
+
+    /** Hook output is published as events, and a flood of events must not delay the start of etcd. */
+    private static final int MAX_OUTPUT_LINES = 1000;
+
+    /**
+     * Runs a hook, and stops it if it times out. Returns only after the hook has exited, unless it cannot be killed.
+     *
+     * @return the failure, or empty if the hook succeeded
+     */
+    Optional<String> run(OperationRun run, String name) throws InterruptedException {
+        run.advance(Phase.HOOK, "running hook " + name);
+        try {
+            // The hook keeps running if the agent exits, because it may be upgrading the agent.
+            Hooks.RunningHook hook = hooks.start(name);
+            Optional<Hooks.HookResult> result = awaitResult(run, hook);
+            hook.stop(STOP_TIMEOUT);
+            if (result.isEmpty()) {
+                return Optional.of(timeoutMessage(name));
+            }
+            return result.get().succeeded()
+                    ? Optional.empty()
+                    : Optional.of("Hook " + name + " failed: " + result.get().message());
+        } catch (UnitException e) {
+            return Optional.of("Hook " + name + " did not complete: " + e.getMessage());
+        }
+    }
+
+    private Optional<Hooks.HookResult> awaitResult(OperationRun run, Hooks.RunningHook hook)
+            throws InterruptedException {
+        OutputForwarder output = new OutputForwarder(run, hook);
+        return run.poller(MAX_POLL_INTERVAL)
+                .withBackoffFrom(INITIAL_POLL_INTERVAL)
+                .pollUntilPresent(run.time().after(timeout), () -> {
+                    run.timerRenewal().renewIfDue();
+                    Optional<Hooks.HookResult> result = tryReadResult(hook);
+                    output.forwardNewLines();
+                    return result;
+                });
+    }
+
+    String timeoutMessage(String name) {
+        return OperationRequest.isRebootHook(name)
+                ? "Hook " + name + " failed: the host did not shut down within " + timeout.toSeconds() + " s."
+                : "Hook " + name + " timed out after " + timeout.toSeconds() + " s and was stopped.";
+    }
+
+    /**
+     * Returns the result of a hook that was started during this boot, or empty while it is running. A hook that has
+     * requested a reboot counts as running: etcd must not be started, nor the disruption record removed, just before the
+     * host shuts down.
+     */
+    static Optional<Hooks.HookResult> readResult(Hooks.RunningHook hook) throws UnitException {
+        return hook.result().filter(result -> !result.succeeded() || !OperationRequest.isRebootHook(hook.name()));
+    }
+
+    /** Treats a failed query as "still running", so that it is repeated until the timeout. */
+    private static Optional<Hooks.HookResult> tryReadResult(Hooks.RunningHook hook) {
+        try {
+            return readResult(hook);
+        } catch (UnitException e) {
+            log.warn("Cannot read the state of hook {}: {}", hook.name(), e.getMessage());
+            return Optional.empty();
+        }
+    }
+
+    /** Publishes the output of a hook as progress events. The output is informational, so errors are only logged. */
+    private static final class OutputForwarder {
+
+        private final OperationRun run;
+        private final Hooks.RunningHook hook;
+        private long lineCount;
+
+        OutputForwarder(OperationRun run, Hooks.RunningHook hook) {
+            this.run = run;
+            this.hook = hook;
+        }
+
+        void forwardNewLines() {
+            try {
+                for (String line : hook.readNewLines()) {
+                    if (lineCount < MAX_OUTPUT_LINES) {
+                        run.reportProgress(hook.name() + ": " + line);
+                    } else if (lineCount == MAX_OUTPUT_LINES) {
+                        run.reportProgress(hook.name() + ": (output truncated after " + MAX_OUTPUT_LINES + " lines)");
+                    }
+                    lineCount++;
+                }
+            } catch (UnitException e) {
+                log.warn("Cannot read the output of hook {}: {}", hook.name(), e.getMessage());
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.protocol.DiagnosisReport;
+import java.net.URI;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/** The etcd member on this host: its unit, client endpoint, configuration and identity. */
+public final class LocalEtcd {
+
+    private final EtcdUnit unit;
+    private final EtcdConnections connections;
+    private final URI endpoint;
+    private final Supplier<PreflightReport> preflight;
+    private final Function<HealthObservation, DiagnosisReport> diagnosis;
+    private final Supplier<Optional<ConfiguredMember>> configuredMember;
+    private final Supplier<Optional<LocalNode>> node;
+
+    public LocalEtcd(
+            EtcdUnit unit,
+            EtcdConnections connections,
+            URI endpoint,
+            Supplier<PreflightReport> preflight,
+            Function<HealthObservation, DiagnosisReport> diagnosis,
+            Supplier<Optional<ConfiguredMember>> configuredMember,
+            Supplier<Optional<LocalNode>> node) {
+        this.unit = unit;
+        this.connections = connections;
+        this.endpoint = endpoint;
+        this.preflight = preflight;
+        this.diagnosis = diagnosis;
+        this.configuredMember = configuredMember;
+        this.node = node;
+    }
+
+    public EtcdUnit unit() {
+        return unit;
+    }
+
+    public EtcdConnection connection() {
+        return connections.get(endpoint);
+    }
+
+    public URI endpoint() {
+        return endpoint;
+    }
+
+    /** Checks whether the next start of etcd is safe. Calls systemd and reads the data directory. */
+    public PreflightReport runPreflight() {
+        return preflight.get();
+    }
+
+    public DiagnosisReport diagnose(HealthObservation observation) {
+        return diagnosis.apply(observation);
+    }
+
+    /** Returns the member as described by etcd's configuration, or empty if that is unavailable. */
+    public Optional<ConfiguredMember> configuredMember() {
+        return configuredMember.get();
+    }
+
+    /** Returns the identity of the member, or empty until it has responded once. */
+    public Optional<LocalNode> node() {
+        return node.get();
+    }
+}

@@ -1,0 +1,178 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.StartGates;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** Creates the stop and start sequences of the local member, which all operations share. */
+public final class MemberLifecycle {
+
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final RestartLock lock;
+    private final EtcdStarter starter;
+    private final Duration verifyTimeout;
+    private final Time time;
+
+    public MemberLifecycle(
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            Coordination coordination,
+            Duration verifyTimeout,
+            Time time) {
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
+        this.lock = coordination.lock();
+        this.starter = new EtcdStarter(localEtcd, coordination.store());
+        this.verifyTimeout = verifyTimeout;
+        this.time = time;
+    }
+
+    public EtcdStarter starter() {
+        return starter;
+    }
+
+    /** Returns how long a member may take to pass the start gates before its operation fails. */
+    public Duration verifyTimeout() {
+        return verifyTimeout;
+    }
+
+    public SafeStop newStop(OperationRun run, OperationGates gates) {
+        return new SafeStop(run, gates, lock, localEtcd, starter, observer, connections);
+    }
+
+    public MemberStart newStart(OperationRun run) {
+        OperationCheckpoint checkpoint = run.checkpoint();
+        StartGates gates = startGates(run.node(), checkpoint, checkpoint.previousInvocationId());
+        return new MemberStart(localEtcd.unit(), starter, observer, gates, run.timerRenewal(), run.events(), time);
+    }
+
+    /**
+     * Creates a start for crash recovery. etcd may never have been stopped, so any invocation is accepted.
+     *
+     * @param checkpoint the interrupted operation, or null if only its disruption record is left
+     */
+    MemberStart newRecoveryStart(
+            LocalNode node,
+            @Nullable OperationCheckpoint checkpoint,
+            RescueTimerRenewal timer,
+            MemberStart.ProgressListener listener) {
+        return new MemberStart(
+                localEtcd.unit(), starter, observer, startGates(node, checkpoint, null), timer, listener, time);
+    }
+
+    private StartGates startGates(
+            LocalNode node, @Nullable OperationCheckpoint checkpoint, @Nullable String stoppedInvocationId) {
+        return new StartGates(
+                node.cluster(),
+                node.member(),
+                Optional.ofNullable(stoppedInvocationId),
+                expectation(checkpoint),
+                Duration.ofMillis(checkpoint == null ? 0 : checkpoint.settleMillis()),
+                checkpoint == null ? Set.of() : GateId.findAll(checkpoint.overrides()),
+                localEtcd.unit().manualCommands(),
+                time::nanos);
+    }
+
+    private static StartGates.StartExpectation expectation(@Nullable OperationCheckpoint checkpoint) {
+        if (checkpoint == null
+                || (checkpoint.replacement() != null && checkpoint.replacement().staysLearner())) {
+            return new StartGates.StartExpectation(Set.of(), 0, true);
+        }
+        if (checkpoint.kind().createsNewMember()) {
+            return StartGates.StartExpectation.NEW_VOTER;
+        }
+        OperationCheckpoint.Baseline baseline = checkpoint.baselineOrNone();
+        return new StartGates.StartExpectation(
+                baseline.members().stream().map(MemberId::parse).collect(Collectors.toSet()),
+                baseline.commitIndex(),
+                true);
+    }
+
+    /**
+     * Starts the stopped member, waits for the start gates, and then removes the disruption record. Regardless of any
+     * failure, etcd is started unless that is unsafe, and the record is kept until the member is up.
+     *
+     * @param priorFailure a failure of the stop or the hook, which fails the operation; null if there was none
+     */
+    OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
+        List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
+        MemberStart start = newStart(run);
+        // Start first, so that no slow write prolongs the downtime.
+        start.startIfNotRunning();
+        if (start.harmfulStart().isPresent()) {
+            return run.holdDown(start.harmfulStart().get(), priorFailures);
+        }
+        // A stop operation has not armed the timer yet. From here on, etcd must come up even if the agent dies.
+        run.timerRenewal().ensureStarted();
+        run.advance(Phase.START, "starting etcd");
+        run.advance(Phase.VERIFY, "waiting for the start gates");
+        List<GateView> failedGates = start.awaitHealthyOrCrashLoop(time.after(verifyTimeout));
+        if (start.harmfulStart().isPresent()) {
+            return run.holdDown(start.harmfulStart().get(), priorFailures);
+        }
+        String label = run.node().label();
+        String action = run.request().kind() == OperationKind.START ? "started" : "restarted";
+        if (!failedGates.isEmpty() && !StartGates.isMismatch(failedGates)) {
+            Notice notice = Notice.of(label + " was " + action + " but is not healthy.")
+                    .withDetails(priorFailures)
+                    .withDetails(diagnose())
+                    .withDetail("No other member can be stopped while the agent keeps trying to start etcd.")
+                    .withNext(NextCommands.DIAGNOSE)
+                    .withNext("To take over manually", "systemctl stop etcd-agent etcd-agent-rescue.timer");
+            return OperationResult.unfinished(notice).withGates(failedGates);
+        }
+        OperationResult result;
+        if (!failedGates.isEmpty()) {
+            // The record is removed anyway: it would block the other agents forever, and their gates detect the
+            // mismatch.
+            Notice notice = Notice.of(label + " was " + action + " but failed its verification.")
+                    .withDetails(priorFailures);
+            result = OperationResult.of(OperationState.FAILED, notice).withGates(failedGates);
+        } else if (priorFailures.isEmpty()) {
+            result = OperationResult.of(OperationState.SUCCEEDED, label + " " + action + " and verified.");
+        } else {
+            Notice notice =
+                    Notice.of(run.request().kind().displayName() + " failed, but " + label + " is healthy again.");
+            result = OperationResult.of(OperationState.FAILED, notice.withDetails(priorFailures));
+        }
+        return run.finish(
+                "removing the rescue timer and the disruption record",
+                () -> {
+                    localEtcd.unit().rescueTimer().disarm();
+                    run.removeRecord();
+                },
+                result);
+    }
+
+    /** Describes the most important diagnosis finding, if there is one. */
+    private List<String> diagnose() {
+        List<FindingView> findings = localEtcd.diagnose(observer.observe()).findings();
+        if (findings.isEmpty()) {
+            return List.of();
+        }
+        FindingView finding = findings.get(0);
+        String diagnosis = "Diagnosis " + finding.id() + ": " + finding.diagnosis();
+        return finding.evidence() == null
+                ? List.of(diagnosis)
+                : List.of(diagnosis, "etcd logged: " + finding.evidence());
+    }
+}

@@ -1,0 +1,200 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
+import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
+import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.RebuildProcedure;
+import io.etcdagent.daemon.operation.replace.RecoverProcedure;
+import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.testing.FakeHooks;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.daemon.time.Heartbeat;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.Hooks;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import org.jspecify.annotations.Nullable;
+
+/** The operation engine wired around a test's unit, observer and store, on a host without a data directory. */
+public final class TestEngine {
+
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    private final EtcdFailover etcd;
+    private final EtcdConnections connections;
+    private final ClusterObserver observer;
+    private final Time time;
+    private final LocalEtcd localEtcd;
+    private final Coordination coordination;
+    private final MemberLifecycle lifecycle;
+    private HookRunner hookRunner = new HookRunner(new FakeHooks(), TIMEOUT);
+    private @Nullable ConfiguredMember configuredMember;
+
+    TestEngine(EngineFixture fixture, EtcdUnit unit, ClusterObserver observer, OperationStore store, Time time) {
+        this.etcd = fixture.etcd();
+        this.connections = fixture.connections();
+        this.observer = observer;
+        this.time = time;
+        this.localEtcd = new LocalEtcd(
+                unit,
+                connections,
+                fixture.endpoint(),
+                () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
+                observation -> {
+                    throw new AssertionError("Unexpected diagnosis of " + observation);
+                },
+                () -> Optional.ofNullable(configuredMember),
+                () -> Optional.of(EngineFixture.NODE));
+        this.coordination = new Coordination(
+                new RestartLock(etcd, EngineFixture.KEYS, time, Duration.ofSeconds(30), fixture.callTimeout()),
+                new DisruptionRecord(etcd, EngineFixture.KEYS, fixture.callTimeout()),
+                store);
+        this.lifecycle = new MemberLifecycle(localEtcd, observer, connections, coordination, TIMEOUT, time);
+    }
+
+    TestEngine withHooks(Hooks hooks) {
+        hookRunner = new HookRunner(hooks, TIMEOUT);
+        return this;
+    }
+
+    public TestEngine withConfiguredMember(ConfiguredMember member) {
+        configuredMember = member;
+        return this;
+    }
+
+    public LocalEtcd localEtcd() {
+        return localEtcd;
+    }
+
+    public ClusterObserver observer() {
+        return observer;
+    }
+
+    public EtcdConnections connections() {
+        return connections;
+    }
+
+    public MemberLifecycle lifecycle() {
+        return lifecycle;
+    }
+
+    DisruptionRecord disruptionRecord() {
+        return coordination.record();
+    }
+
+    Procedures newProcedures() {
+        Keys keys = EngineFixture.KEYS;
+        EtcdFailover client = new EtcdFailover(() -> List.of(localEtcd.connection()), TIMEOUT, System::nanoTime);
+        GateCheck gates = new GateCheck(localEtcd, observer, coordination);
+        OtherClusters otherClusters = new OtherClusters(
+                connections, List.of(), observer::observeCluster, members -> {}, observer::observe, time);
+        MemberData memberData = new MemberData(Optional.empty(), Path.of("/nonexistent"), time);
+        RestoredData restoredData = new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of());
+        StorageLimits storage = new StorageLimits(
+                OptionalLong::empty, () -> OptionalLong.of(Long.MAX_VALUE), member -> OptionalLong.empty());
+        return new Procedures(
+                localEtcd,
+                observer,
+                lifecycle,
+                gates,
+                hookRunner,
+                List.of(
+                        new RecoverProcedure(
+                                localEtcd,
+                                observer,
+                                connections,
+                                coordination,
+                                lifecycle,
+                                gates,
+                                client,
+                                memberData,
+                                restoredData,
+                                otherClusters,
+                                Optional::empty,
+                                keys),
+                        new RebuildProcedure(
+                                localEtcd,
+                                observer,
+                                connections,
+                                coordination,
+                                lifecycle,
+                                restoredData,
+                                otherClusters,
+                                Optional::empty,
+                                clusterId -> HighWater.NONE,
+                                keys),
+                        new DefragmentProcedure(localEtcd, lifecycle, gates, storage),
+                        new NospaceProcedure(
+                                localEtcd,
+                                observer,
+                                connections,
+                                coordination.lock(),
+                                gates,
+                                TIMEOUT,
+                                client,
+                                storage,
+                                keys)));
+    }
+
+    Operations newOperations(Path historyDirectory) {
+        return new Operations(
+                localEtcd,
+                coordination,
+                lifecycle,
+                hookRunner,
+                () -> EngineFixture.BOOT_ID,
+                newProcedures(),
+                new OperationHistory(historyDirectory, time),
+                kind -> event -> {},
+                time);
+    }
+
+    DisruptionUnlocker newUnlocker(Operations operations) {
+        return new DisruptionUnlocker(localEtcd, observer, coordination.record(), lifecycle.starter(), operations);
+    }
+
+    CrashRecovery newCrashRecovery() {
+        return new CrashRecovery(
+                localEtcd.unit(),
+                coordination,
+                lifecycle,
+                hookRunner,
+                newProcedures(),
+                () -> Optional.of(EngineFixture.BOOT_ID),
+                new Heartbeat(time::nanos),
+                time);
+    }
+
+    /** Returns a run that continues from the checkpoint. */
+    public OperationRun newRun(OperationCheckpoint checkpoint) {
+        return newRun(checkpoint, new Heartbeat(time::nanos));
+    }
+
+    OperationRun newRun(OperationCheckpoint checkpoint, Heartbeat heartbeat) {
+        LocalNode node = EngineFixture.NODE;
+        OperationEvents events = new OperationEvents(checkpoint, node.memberName(), heartbeat, time);
+        return new OperationRun(
+                checkpoint,
+                EngineFixture.request(checkpoint.kind()),
+                Duration.ZERO,
+                node,
+                events,
+                localEtcd.unit(),
+                coordination,
+                time);
+    }
+}
