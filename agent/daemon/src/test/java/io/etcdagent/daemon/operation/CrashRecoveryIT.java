@@ -38,454 +38,449 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Runs passes of crash recovery, with a real etcd for the record. Time passes with each look at the member. */
+/** Runs passes of crash recovery with the disruption record in a real etcd. Each observation advances the clock. */
 @ExtendWith(SharedClusterExtension.class)
 class CrashRecoveryIT {
 
-    private static final Duration CALL = Duration.ofSeconds(30);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(30);
 
-    /** As long as a pass waits for the member, so that each pass ends after one look. */
-    private static final Duration ONE_LOOK = Duration.ofSeconds(10);
+    /** Equals the timeout of a pass, so that each pass ends after one observation. */
+    private static final Duration OBSERVATION_DURATION = Duration.ofSeconds(10);
 
     private static final Duration MINUTE = Duration.ofMinutes(1);
 
     private final AtomicLong now = new AtomicLong();
     private final Time time = new FakeTime(now::get);
-    private final InMemoryOperationStore journal = new InMemoryOperationStore();
+    private final InMemoryOperationStore store = new InMemoryOperationStore();
     private final TestConnections connections = TestConnections.plain();
-    private final EngineFixture beside;
+    private final EngineFixture fixture;
     private final RecordingUnit unit = new RecordingUnit(now::get);
-    private final FakeHooks steps = new FakeHooks();
-    private boolean home;
+    private final FakeHooks hooks = new FakeHooks();
+    private boolean memberHealthy;
 
     CrashRecoveryIT(LocalCluster cluster) {
-        beside = new EngineFixture(connections, cluster.endpoints().get(0), CALL);
+        fixture = new EngineFixture(connections, cluster.endpoints().get(0), CALL_TIMEOUT);
     }
 
     @AfterEach
-    void leaveNoRecord() throws Exception {
-        beside.removeRecord();
+    void tearDown() throws Exception {
+        fixture.removeRecord();
         connections.close();
     }
 
-    /** The supervisor may still have a stop in its queue, which a start cancels. */
+    /** systemd may still have a stop job queued, which only a start cancels. */
     @Test
-    void etcdIsToldToStartThoughItIsSeenToRunAndItsMemberIsNotKnownYet() throws Exception {
-        restartMayHaveStopped();
+    void reconcile_memberUnknownAndUnitActive_stillRequestsStart() throws Exception {
+        simulateCrashDuringVerify();
 
-        assertInstanceOf(PendingWork.MemberUnknown.class, crashRecovery().reconcile(null));
+        assertInstanceOf(PendingWork.MemberUnknown.class, newCrashRecovery().reconcile(null));
 
         assertEquals(1, unit.startCount());
     }
 
     @Test
-    void theRescueTimerIsArmedAtTheFirstPassAndThenOnceAMinute() throws Exception {
-        restartMayHaveStopped();
+    void reconcile_unhealthyMember_rearmsTimerEveryMinute() throws Exception {
+        simulateCrashDuringVerify();
 
-        passesFor(MINUTE.multipliedBy(3), crashRecovery());
+        reconcileFor(MINUTE.multipliedBy(3), newCrashRecovery());
 
-        List<Duration> armings = unit.armTimes();
-        assertEquals(Duration.ZERO, armings.get(0));
-        assertTrue(armings.size() >= 3, armings.toString());
-        for (int next = 1; next < armings.size(); next++) {
-            Duration gap = armings.get(next).minus(armings.get(next - 1));
+        List<Duration> armTimes = unit.armTimes();
+        assertEquals(Duration.ZERO, armTimes.get(0));
+        assertTrue(armTimes.size() >= 3, armTimes.toString());
+        for (int i = 1; i < armTimes.size(); i++) {
+            Duration gap = armTimes.get(i).minus(armTimes.get(i - 1));
             assertTrue(
-                    gap.compareTo(MINUTE) >= 0 && gap.compareTo(MINUTE.plus(ONE_LOOK.multipliedBy(2))) <= 0,
-                    "a minute apart, but for a look: " + armings);
+                    gap.compareTo(MINUTE) >= 0 && gap.compareTo(MINUTE.plus(OBSERVATION_DURATION.multipliedBy(2))) <= 0,
+                    "expected a renewal every minute: " + armTimes);
         }
     }
 
     @Test
-    void theTimerIsDisarmedOnceTheMemberIsBackAndArmedAtOnceForTheNextOne() throws Exception {
-        CrashRecovery crashRecovery = crashRecovery();
-        restartMayHaveStopped();
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
-        home = true;
-        assertEquals(new PendingWork.None(), pass(crashRecovery));
+    void reconcile_consecutiveOutages_disarmsAndRearmsTimer() throws Exception {
+        CrashRecovery crashRecovery = newCrashRecovery();
+        simulateCrashDuringVerify();
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
+        memberHealthy = true;
+        assertEquals(new PendingWork.None(), reconcile(crashRecovery));
         assertEquals(1, unit.disarmCount());
 
-        home = false;
-        restartMayHaveStopped();
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
+        memberHealthy = false;
+        simulateCrashDuringVerify();
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
         assertEquals(2, unit.armTimes().size());
 
-        // Somebody else has brought it back.
-        journal.checkpoint = Optional.empty();
-        assertEquals(new PendingWork.None(), pass(crashRecovery));
-        restartMayHaveStopped();
-        pass(crashRecovery);
+        // The member was recovered externally.
+        store.checkpoint = Optional.empty();
+        assertEquals(new PendingWork.None(), reconcile(crashRecovery));
+        simulateCrashDuringVerify();
+        reconcile(crashRecovery);
         assertEquals(3, unit.armTimes().size());
     }
 
-    /** Only the record shows that the member is not back, and systemd refuses this agent's starts. */
+    /** Only the record shows that the member should be running, and systemd rejects the agent's starts. */
     @Test
-    void anAgentThatCannotStartEtcdLeavesItToTheRescueTimer() throws Exception {
-        beside.writeRecord(OperationKind.RESTART, Phase.START);
+    void reconcile_startRefused_letsTimerElapse() throws Exception {
+        fixture.writeRecord(OperationKind.RESTART, Phase.START);
         unit.stopAndRefuseStarts();
 
-        passesFor(MINUTE.multipliedBy(2), crashRecovery());
+        reconcileFor(MINUTE.multipliedBy(2), newCrashRecovery());
 
         assertEquals(1, unit.armTimes().size());
     }
 
-    /**
-     * The member may have been unhealthy before, which is why it was to be restarted, and nobody can restart it while
-     * the record exists.
-     */
+    /** The member may have been unhealthy before the restart, and the record would block another attempt. */
     @Test
-    void theRecordOfARestartThatHadStoppedNothingIsRemovedThoughTheMemberIsNotWell() throws Exception {
-        leave(OperationKind.RESTART, Phase.ARM_TIMER);
-        assertEquals(new PendingWork.None(), pass(crashRecovery()));
-        assertFalse(beside.hasRecord());
+    void reconcile_unaffectedUnhealthyMember_removesRecord() throws Exception {
+        simulateCrash(OperationKind.RESTART, Phase.ARM_TIMER);
+        assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
+        assertFalse(fixture.hasRecord());
         assertEquals(1, unit.disarmCount());
 
-        // There was no quorum when the restart was given up, so its record remains.
-        beside.writeRecord(OperationKind.RESTART, Phase.START);
-        restartMayHaveStopped();
-        journal.checkpoint = journal.checkpoint.map(restart -> restart.afterUndo(OperationState.FAILED));
-        assertEquals(new PendingWork.None(), pass(crashRecovery()));
-        assertFalse(beside.hasRecord());
+        // The restart was aborted without a quorum, so its record was not removed.
+        fixture.writeRecord(OperationKind.RESTART, Phase.START);
+        simulateCrashDuringVerify();
+        store.checkpoint = store.checkpoint.map(restart -> restart.afterUndo(OperationState.FAILED));
+        assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
+        assertFalse(fixture.hasRecord());
         assertEquals(0, unit.startCount());
     }
 
-    /** The supervisor may still have a stop in its queue, which only a start cancels. */
+    /** systemd may still have a stop job queued, which only a start cancels. */
     @Test
-    void nothingIsClearedBeforeAStartIsTaken() throws Exception {
-        leave(OperationKind.RESTART, Phase.STOP);
+    void reconcile_startRefused_keepsRecord() throws Exception {
+        simulateCrash(OperationKind.RESTART, Phase.STOP);
         unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Cleanup.class, reconcile(newCrashRecovery()));
 
-        assertTrue(beside.hasRecord());
+        assertTrue(fixture.hasRecord());
     }
 
-    /** The agent died before it told the supervisor to stop etcd. */
+    /** The agent crashed before it asked systemd to stop etcd. */
     @Test
-    void aStopThatWasWrittenDownAndNotCarriedOutIsTakenBack() throws Exception {
-        leave(OperationKind.STOP, Phase.STOP);
-        home = true;
+    void reconcile_stopNeverTookEffect_revertsStop() throws Exception {
+        simulateCrash(OperationKind.STOP, Phase.STOP);
+        memberHealthy = true;
 
-        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+        assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
 
         assertEquals(1, unit.startCount());
-        assertFalse(beside.hasRecord());
+        assertFalse(fixture.hasRecord());
     }
 
-    /**
-     * The stop was refused without a quorum, so its record remains. Then another operation was written to the journal.
-     */
+    /** The stop was refused without a quorum, so its record remains, and its checkpoint has since been replaced. */
     @Test
-    void theRecordOfAStopThatNobodyElseKnowsOfIsRemovedWhereEtcdRuns() throws Exception {
-        beside.writeRecord(OperationKind.STOP, Phase.STOP);
-        home = true;
+    void reconcile_stopOnlyInRecordAndEtcdRunning_removesRecord() throws Exception {
+        fixture.writeRecord(OperationKind.STOP, Phase.STOP);
+        memberHealthy = true;
 
-        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+        assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
 
-        assertFalse(beside.hasRecord());
+        assertFalse(fixture.hasRecord());
     }
 
     @Test
-    void aHarmfulStartIsHeldBackUntilAnOperatorStartsEtcd() throws Exception {
-        leave(OperationKind.RESTART, Phase.STOP);
+    void reconcile_harmfulStart_holdsDownUntilOperatorStarts() throws Exception {
+        simulateCrash(OperationKind.RESTART, Phase.STOP);
         unit.stopAndRefuseStarts();
         unit.setPreflight(PreflightFinding.Kind.VERSION_SKEW);
 
-        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
         assertEquals(1, unit.disarmCount());
 
-        // The repair may be only half done.
+        // The operator may not have finished the repair.
         unit.setPreflight();
-        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
         assertEquals(0, unit.startCount());
         assertEquals(List.of(), unit.armTimes());
-        assertTrue(beside.hasRecord());
+        assertTrue(fixture.hasRecord());
 
         unit.resume();
-        home = true;
-        assertEquals(new PendingWork.None(), pass(crashRecovery()));
-        assertFalse(beside.hasRecord());
+        memberHealthy = true;
+        assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
+        assertFalse(fixture.hasRecord());
     }
 
     @Test
-    void aPreflightThatFailsDelaysTheStartButDoesNotHoldItBack() throws Exception {
-        leave(OperationKind.RESTART, Phase.STOP);
+    void reconcile_preflightCannotRun_delaysStart() throws Exception {
+        simulateCrash(OperationKind.RESTART, Phase.STOP);
         unit.stopAndRefuseStarts();
         unit.setPreflight(PreflightFinding.Kind.CHECK_FAILED);
-        assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Cleanup.class, reconcile(newCrashRecovery()));
         assertEquals(0, unit.startCount() + unit.disarmCount());
 
         unit.setPreflight(PreflightFinding.Kind.SETTINGS_REJECTED);
-        pass(crashRecovery());
+        reconcile(newCrashRecovery());
         assertEquals(1, unit.startCount());
     }
 
     @ParameterizedTest
     @CsvSource({"RECOVER, true, 0", "REBUILD, true, 0", "RECOVER, false, 1", "REBUILD, false, 1"})
-    void anAbandonedReplacementLeavesTheUnitAsItFoundIt(OperationKind kind, boolean wasDown, int starts)
+    void reconcile_uncommittedReplacement_restoresUnitState(OperationKind kind, boolean wasDown, int expectedStarts)
             throws Exception {
-        journal.checkpoint = Optional.of(EngineFixture.checkpoint(kind, Phase.STOP, null, null)
+        store.checkpoint = Optional.of(EngineFixture.checkpoint(kind, Phase.STOP, null, null)
                 .withBaseline(new OperationCheckpoint.Baseline(wasDown, List.of(), 0)));
 
-        pass(crashRecovery());
+        reconcile(newCrashRecovery());
 
-        assertEquals(starts, unit.startCount());
-        assertFalse(journal.checkpoint.orElseThrow().isRunning());
+        assertEquals(expectedStarts, unit.startCount());
+        assertFalse(store.checkpoint.orElseThrow().isRunning());
     }
 
     @Test
-    void aRebootAfterWhichTheMembersDifferHasFailed() throws Exception {
-        journal.checkpoint =
-                Optional.of(EngineFixture.checkpoint(OperationKind.REBOOT_LOCK, Phase.HOOK, null, null, "earlier boot")
+    void reconcile_membersDifferAfterReboot_failsVerification() throws Exception {
+        store.checkpoint =
+                Optional.of(EngineFixture.checkpoint(OperationKind.REBOOT_LOCK, Phase.HOOK, null, null, "previous-boot")
                         .withBaseline(new OperationCheckpoint.Baseline(false, List.of("abc"), 0)));
-        home = true;
+        memberHealthy = true;
 
-        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+        assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
 
-        assertEquals(OperationState.FAILED, journal.checkpoint.orElseThrow().state());
-        assertTrue(journal.checkpoint.orElseThrow().hasFailedVerification());
+        assertEquals(OperationState.FAILED, store.checkpoint.orElseThrow().state());
+        assertTrue(store.checkpoint.orElseThrow().hasFailedVerification());
     }
 
     @Test
-    void anEtcdThatCrashedInADefragmentationIsStarted() throws Exception {
-        leave(OperationKind.DEFRAGMENT, Phase.VERIFY);
+    void reconcile_etcdCrashedDuringDefragmentation_startsEtcd() throws Exception {
+        simulateCrash(OperationKind.DEFRAGMENT, Phase.VERIFY);
         unit.stopAndRefuseStarts();
-        pass(crashRecovery());
-        assertEquals(0, unit.startCount(), "an operator has stopped it");
+        reconcile(newCrashRecovery());
+        assertEquals(0, unit.startCount(), "an inactive unit must not be started");
 
         unit.crash();
-        pass(crashRecovery());
+        reconcile(newCrashRecovery());
         assertEquals(1, unit.startCount());
     }
 
-    /** Its data may be damaged. With any other pending work a recovery would be refused. */
+    /** The data may be corrupt, and this is the only pending work that allows a recovery here. */
     @Test
-    void aMemberThatDiedWhileItWasDefragmentedCanBeRecovered() throws Exception {
-        leave(OperationKind.DEFRAGMENT, Phase.VERIFY);
+    void reconcile_unhealthyAfterDefragmentation_allowsRecovery() throws Exception {
+        simulateCrash(OperationKind.DEFRAGMENT, Phase.VERIFY);
 
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(newCrashRecovery()));
 
         assertEquals(0, unit.startCount());
-        assertTrue(beside.hasRecord());
+        assertTrue(fixture.hasRecord());
     }
 
     @Test
-    void aStopThatWasCarriedOutIsKeptUntilAStartIsWrittenDown() throws Exception {
-        CrashRecovery crashRecovery = crashRecovery();
-        leave(OperationKind.STOP, Phase.STOP);
+    void reconcile_completedStop_keepsMemberDownUntilStart() throws Exception {
+        CrashRecovery crashRecovery = newCrashRecovery();
+        simulateCrash(OperationKind.STOP, Phase.STOP);
         unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery));
+        assertInstanceOf(PendingWork.Maintenance.class, reconcile(crashRecovery));
 
         assertEquals(0, unit.startCount());
 
-        leave(OperationKind.START, Phase.START);
+        simulateCrash(OperationKind.START, Phase.START);
         unit.resume();
-        home = true;
+        memberHealthy = true;
 
-        assertEquals(new PendingWork.None(), pass(crashRecovery));
+        assertEquals(new PendingWork.None(), reconcile(crashRecovery));
 
         assertEquals(1, unit.startCount());
-        assertFalse(beside.hasRecord());
+        assertFalse(fixture.hasRecord());
     }
 
-    /** Writes journal and record as an agent leaves them if it dies in this phase. */
-    private void leave(OperationKind kind, Phase phase) throws Exception {
-        journal.checkpoint = Optional.of(checkpoint(kind, phase, "run-2", null));
-        beside.writeRecord(kind, phase);
+    /** Writes the checkpoint and the record of an agent that crashed in the given phase. */
+    private void simulateCrash(OperationKind kind, Phase phase) throws Exception {
+        store.checkpoint = Optional.of(checkpoint(kind, phase, "run-2", null));
+        fixture.writeRecord(kind, phase);
     }
 
-    /** The supervisor restarts an etcd that exits by itself. That does not mean that the stop was carried out. */
+    /** systemd restarts etcd after a crash, so a new invocation does not prove that the stop took effect. */
     @Test
-    void aStopThatWasTakenBackStaysSoThoughEtcdRunsAnewBeforeItIsWell() throws Exception {
-        journal.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
-        CrashRecovery crashRecovery = crashRecovery();
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
+    void reconcile_autoRestartAfterRevertedStop_staysReverted() throws Exception {
+        store.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
+        CrashRecovery crashRecovery = newCrashRecovery();
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
 
         unit.autoRestart();
 
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
     }
 
-    /** Otherwise no start would be accepted. */
+    /** Otherwise a start would be refused. */
     @Test
-    void aMemberIsKeptDownThoughTheDiskTakesNoJournal() throws Exception {
-        journal.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
-        journal.full = true;
+    void reconcile_completedStopAndDiskFull_keepsMemberDown() throws Exception {
+        store.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
+        store.full = true;
         unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
     }
 
     @Test
-    void etcdIsNotStartedIntoAStepThatCannotBeSeenNowAndThen() throws Exception {
-        journal.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reseed"));
-        steps.start("reseed");
-        CrashRecovery crashRecovery = crashRecovery();
+    void reconcile_hookStateIntermittentlyUnreadable_doesNotStartEtcd() throws Exception {
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reseed"));
+        hooks.start("reseed");
+        CrashRecovery crashRecovery = newCrashRecovery();
 
-        for (boolean seen : List.of(false, true, false)) {
-            steps.setAvailable(seen);
-            assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery));
+        for (boolean available : List.of(false, true, false)) {
+            hooks.setAvailable(available);
+            assertInstanceOf(PendingWork.Cleanup.class, reconcile(crashRecovery));
             now.addAndGet(Duration.ofSeconds(20).toNanos());
         }
 
         assertEquals(0, unit.startCount());
     }
 
-    /** The host may go down at any moment, and then its record must exist. */
+    /** The host can shut down at any moment, and the record must exist when it does. */
     @Test
-    void etcdIsNotStartedWhileAnOrderedRebootIsYetToCome() throws Exception {
-        journal.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
-        steps.start("reboot");
-        steps.setResult(Optional.of(new HookResult(true, "exit status 0")));
+    void reconcile_rebootPending_doesNotStartEtcd() throws Exception {
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
+        hooks.start("reboot");
+        hooks.setResult(Optional.of(new HookResult(true, "exit status 0")));
 
-        assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Cleanup.class, reconcile(newCrashRecovery()));
 
         assertEquals(0, unit.startCount());
     }
 
     @Test
-    void aRestartThatRebootedItsHostHasSucceededOnceTheMemberIsBack() throws Exception {
-        leave(OperationKind.RESTART, Phase.HOOK);
-        journal.checkpoint =
-                Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot", "the boot before"));
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery()));
-        home = true;
+    void reconcile_afterRebootHook_succeedsOnceHealthy() throws Exception {
+        simulateCrash(OperationKind.RESTART, Phase.HOOK);
+        store.checkpoint =
+                Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot", "previous-boot"));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(newCrashRecovery()));
+        memberHealthy = true;
 
-        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+        assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
 
-        assertEquals(OperationState.SUCCEEDED, journal.checkpoint.orElseThrow().state());
-        assertFalse(beside.hasRecord());
+        assertEquals(OperationState.SUCCEEDED, store.checkpoint.orElseThrow().state());
+        assertFalse(fixture.hasRecord());
     }
 
     @Test
-    void aRebootLockStandsUntilTheHostWasRebootedAndItsMemberIsBack() throws Exception {
-        CrashRecovery crashRecovery = crashRecovery();
-        leave(OperationKind.REBOOT_LOCK, Phase.HOOK);
-        home = true;
-        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery));
+    void reconcile_rebootLock_isHeldUntilHealthyAfterReboot() throws Exception {
+        CrashRecovery crashRecovery = newCrashRecovery();
+        simulateCrash(OperationKind.REBOOT_LOCK, Phase.HOOK);
+        memberHealthy = true;
+        assertInstanceOf(PendingWork.Maintenance.class, reconcile(crashRecovery));
         assertEquals(0, unit.startCount());
 
-        home = false;
-        journal.checkpoint =
-                Optional.of(checkpoint(OperationKind.REBOOT_LOCK, Phase.HOOK, "run-1", null, "the boot before"));
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
-        home = true;
+        memberHealthy = false;
+        store.checkpoint =
+                Optional.of(checkpoint(OperationKind.REBOOT_LOCK, Phase.HOOK, "run-1", null, "previous-boot"));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
+        memberHealthy = true;
 
-        assertEquals(new PendingWork.None(), pass(crashRecovery));
+        assertEquals(new PendingWork.None(), reconcile(crashRecovery));
 
-        assertEquals(OperationState.SUCCEEDED, journal.checkpoint.orElseThrow().state());
-        assertFalse(beside.hasRecord());
+        assertEquals(OperationState.SUCCEEDED, store.checkpoint.orElseThrow().state());
+        assertFalse(fixture.hasRecord());
     }
 
-    /** Otherwise a script that requests the lock again would be refused until somebody releases it. */
+    /** Otherwise a script that requests the lock again would be refused until the lock is released. */
     @Test
-    void aRebootLockCanBeRecognizedThoughItsAgentDiedBeforeItsRecordWasComplete() throws Exception {
-        leave(OperationKind.REBOOT_LOCK, Phase.HOOK);
-        beside.writeRecord(OperationKind.REBOOT_LOCK, Phase.RECORD);
+    void reconcile_rebootLockWithIncompleteRecord_completesRecord() throws Exception {
+        simulateCrash(OperationKind.REBOOT_LOCK, Phase.HOOK);
+        fixture.writeRecord(OperationKind.REBOOT_LOCK, Phase.RECORD);
 
-        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
 
         DisruptionRecord record =
-                beside.newEngine(unit, this::look, journal, time).disruptionRecord();
+                fixture.newEngine(unit, this::observe, store, time).disruptionRecord();
         assertEquals(Phase.HOOK, record.read().orElseThrow().disruption().phase());
     }
 
-    /** The quorum may be missing just because this member is down. */
+    /** The quorum may depend on this member. */
     @Test
-    void whatARecoveryMayHaveStoppedIsStartedWithoutAQuorum() throws Exception {
-        journal.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null));
+    void reconcile_interruptedRecoveryWithoutQuorum_startsEtcd() throws Exception {
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null));
 
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, passWithoutQuorum());
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcileWithoutQuorum());
 
         assertEquals(1, unit.startCount());
     }
 
-    /** For the same reason. With any other pending work a start would be refused. */
+    /** The quorum may depend on this member, and any other pending work would refuse a start. */
     @Test
-    void aMemberThatWasStoppedBeforeItsRecoveryCanBeStartedWithoutAQuorum() throws Exception {
-        journal.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null)
+    void reconcile_recoveryOfStoppedMemberWithoutQuorum_allowsStart() throws Exception {
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null)
                 .withPrevious(checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null)));
 
-        assertInstanceOf(PendingWork.Maintenance.class, passWithoutQuorum());
+        assertInstanceOf(PendingWork.Maintenance.class, reconcileWithoutQuorum());
 
         assertEquals(0, unit.startCount());
     }
 
-    private PendingWork passWithoutQuorum() throws InterruptedException {
-        TestEngine alone = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
-                .newEngine(unit, this::look, journal, time);
-        return pass(alone.newCrashRecovery());
+    private PendingWork reconcileWithoutQuorum() throws InterruptedException {
+        TestEngine engine = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
+                .newEngine(unit, this::observe, store, time);
+        return reconcile(engine.newCrashRecovery());
     }
 
-    /**
-     * The recovery was refused, or its agent died, before it changed anything, so the member still has to be started.
-     */
+    /** A recovery that is refused or interrupted before it has any effect must not discard the pending restart. */
     @Test
-    void aRecoveryThatChangedNothingForgetsNoRestart() throws Exception {
-        restartMayHaveStopped();
-        Optional<OperationCheckpoint> restart = journal.checkpoint;
+    void undo_uncommittedRecovery_restoresPendingRestart() throws Exception {
+        simulateCrashDuringVerify();
+        Optional<OperationCheckpoint> restart = store.checkpoint;
 
-        OperationRun refused = recovery();
-        refused.enterPhase(Phase.CHECK, "checking the gates");
-        refused.undo(OperationAbortedException.refused("closed", List.of()));
-        assertEquals(restart, journal.checkpoint);
+        OperationRun refusedRun = newRecoveryRun();
+        refusedRun.enterPhase(Phase.CHECK, "checking the gates");
+        refusedRun.undo(OperationAbortedException.refused(List.of()));
+        assertEquals(restart, store.checkpoint);
 
-        recovery().enterPhase(Phase.CHECK, "checking the gates");
-        OperationRun anotherAfterItsAgentDied = recovery();
-        anotherAfterItsAgentDied.enterPhase(Phase.CHECK, "checking the gates");
-        anotherAfterItsAgentDied.undo(OperationAbortedException.refused("closed", List.of()));
-        assertEquals(restart, journal.checkpoint);
+        newRecoveryRun().enterPhase(Phase.CHECK, "checking the gates");
+        OperationRun runAfterCrash = newRecoveryRun();
+        runAfterCrash.enterPhase(Phase.CHECK, "checking the gates");
+        runAfterCrash.undo(OperationAbortedException.refused(List.of()));
+        assertEquals(restart, store.checkpoint);
 
-        recovery().enterPhase(Phase.CHECK, "checking the gates");
-        crashRecovery().reconcile(null);
+        newRecoveryRun().enterPhase(Phase.CHECK, "checking the gates");
+        newCrashRecovery().reconcile(null);
         assertEquals(1, unit.startCount());
-        assertEquals(restart, journal.checkpoint);
+        assertEquals(restart, store.checkpoint);
     }
 
-    /** The member may have been brought back by hand, and the others may need it. */
+    /** The member may have been repaired manually, and the quorum may depend on it. */
     @Test
-    void aRemovalIsNotResumedByACheckThatShowsNothing() throws Exception {
-        beside.writeRecord(OperationKind.RECOVER, Phase.REMOVE);
+    void resumeRecovery_noMemberList_doesNotRemoveMember() throws Exception {
+        fixture.writeRecord(OperationKind.RECOVER, Phase.REMOVE);
         OperationCheckpoint removal = checkpoint(OperationKind.RECOVER, Phase.REMOVE, "run-1", null)
                 .withReplacement(new ReplacementPlan(NODE.member().hex(), null, false));
-        TestEngine blind =
-                beside.newEngine(unit, () -> ClusterFixture.of(3).noMemberList().observation(), journal, time);
+        TestEngine engine = fixture.newEngine(
+                unit, () -> ClusterFixture.of(3).noMemberList().observation(), store, time);
 
-        OperationResult result = resumeRecovery(removal, blind);
+        OperationResult result = resumeRecovery(removal, engine);
 
         assertTrue(result.unfinished());
         assertTrue(result.message().contains("Cannot read the member list through a quorum"), result.message());
     }
 
-    /** An operator has replaced the dead one by hand while the agent was down. Any attempt to stop etcd would fail. */
+    /**
+     * An operator replaced the member manually while the agent was down. The fake unit fails any attempt to stop etcd.
+     */
     @Test
-    void aMemberThatHasAlreadyReplacedTheDeadOneIsNotStopped(@TempDir Path directory) throws Exception {
+    void resumeRecovery_memberAlreadyReplaced_doesNotStopEtcd(@TempDir Path directory) throws Exception {
         unit.setJoinFile(Files.createFile(directory.resolve("etcd.env")));
-        home = true;
-        Time quick = new AcceleratedTime(now::get, pause -> now.addAndGet(pause.toNanos()));
+        memberHealthy = true;
+        Time acceleratedTime = new AcceleratedTime(now::get, duration -> now.addAndGet(duration.toNanos()));
         for (Phase phase : List.of(Phase.REMOVE, Phase.MOVE_ASIDE)) {
-            beside.writeRecord(OperationKind.RECOVER, phase);
-            OperationCheckpoint begun = checkpoint(OperationKind.RECOVER, phase, "run-1", null)
+            fixture.writeRecord(OperationKind.RECOVER, phase);
+            OperationCheckpoint interrupted = checkpoint(OperationKind.RECOVER, phase, "run-1", null)
                     .withReplacement(new ReplacementPlan(ClusterFixture.id(7).hex(), null, false));
-            TestEngine engine = beside.newEngine(unit, this::look, journal, quick)
-                    .withHooks(steps)
+            TestEngine engine = fixture.newEngine(unit, this::observe, store, acceleratedTime)
+                    .withHooks(hooks)
                     .withConfiguredMember(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
 
-            OperationResult result = resumeRecovery(begun, engine);
+            OperationResult result = resumeRecovery(interrupted, engine);
 
             assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         }
     }
 
-    /** An agent that cannot start etcd must let the timer elapse. */
+    /** If the agent cannot start etcd, the timer must be allowed to elapse. */
     @Test
-    void anotherAttemptToStartANewMemberDoesNotPutOffTheRescueTimer() throws Exception {
-        beside.writeRecord(OperationKind.RECOVER, Phase.CATCH_UP);
-        OperationCheckpoint joining = checkpoint(OperationKind.RECOVER, Phase.CATCH_UP, "run-1", null)
+    void resumeRecovery_startRefused_doesNotRearmTimer() throws Exception {
+        fixture.writeRecord(OperationKind.RECOVER, Phase.CATCH_UP);
+        OperationCheckpoint interrupted = checkpoint(OperationKind.RECOVER, Phase.CATCH_UP, "run-1", null)
                 .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
         unit.stopAndRefuseStarts();
 
-        OperationResult result = resumeRecovery(joining, beside.newEngine(unit, this::look, journal, time));
+        OperationResult result = resumeRecovery(interrupted, fixture.newEngine(unit, this::observe, store, time));
 
         assertTrue(result.unfinished());
         assertEquals(List.of(), unit.armTimes());
@@ -499,37 +494,37 @@ class CrashRecoveryIT {
                 .run();
     }
 
-    private OperationRun recovery() {
-        return beside.newEngine(unit, this::look, journal, time)
+    private OperationRun newRecoveryRun() {
+        return fixture.newEngine(unit, this::observe, store, time)
                 .newRun(newCheckpoint("op-2", request(OperationKind.RECOVER)));
     }
 
-    private void passesFor(Duration time, CrashRecovery crashRecovery) throws InterruptedException {
-        long end = now.get() + time.toNanos();
-        while (now.get() < end) {
-            assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
+    private void reconcileFor(Duration duration, CrashRecovery crashRecovery) throws InterruptedException {
+        long endNanos = now.get() + duration.toNanos();
+        while (now.get() < endNanos) {
+            assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
             now.addAndGet(Duration.ofSeconds(1).toNanos());
         }
     }
 
-    private static PendingWork pass(CrashRecovery crashRecovery) throws InterruptedException {
+    private static PendingWork reconcile(CrashRecovery crashRecovery) throws InterruptedException {
         return crashRecovery.reconcile(NODE);
     }
 
-    private void restartMayHaveStopped() {
-        journal.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1", null));
+    private void simulateCrashDuringVerify() {
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1", null));
     }
 
-    private CrashRecovery crashRecovery() {
-        return beside.newEngine(unit, this::look, journal, time)
-                .withHooks(steps)
+    private CrashRecovery newCrashRecovery() {
+        return fixture.newEngine(unit, this::observe, store, time)
+                .withHooks(hooks)
                 .newCrashRecovery();
     }
 
-    /** While {@code home} is true, the only member leads and serves reads; otherwise no member answers. */
-    private HealthObservation look() {
-        now.addAndGet(ONE_LOOK.toNanos());
-        ClusterFixture seen = ClusterFixture.of(1).observedAt(now.get()).unit(Optional.of(unit.state()));
-        return (home ? seen : seen.unreachable(1)).observation();
+    /** Observes a single-member cluster whose member is either healthy or unreachable. */
+    private HealthObservation observe() {
+        now.addAndGet(OBSERVATION_DURATION.toNanos());
+        ClusterFixture cluster = ClusterFixture.of(1).observedAt(now.get()).unit(Optional.of(unit.state()));
+        return (memberHealthy ? cluster : cluster.unreachable(1)).observation();
     }
 }

@@ -6,71 +6,73 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests how long a member is waited for that must stay healthy for ten minutes, and has one to become healthy. */
+/** Tests the wait for a member that has one minute to become healthy and must then stay healthy for ten minutes. */
 @Timeout(600)
 class MemberStartTest {
 
     private static final Duration MINUTE = Duration.ofMinutes(1);
-    private static final Duration SETTLE = MINUTE.multipliedBy(10);
+    private static final Duration SETTLE_TIME = MINUTE.multipliedBy(10);
 
-    /** Advances when somebody waits. */
+    /** Advances whenever a thread sleeps. */
     private final AtomicLong now = new AtomicLong();
 
-    private final Time time = new AcceleratedTime(now::get, pause -> now.addAndGet(pause.toNanos()));
+    private final Time time = new AcceleratedTime(now::get, duration -> now.addAndGet(duration.toNanos()));
     private final RecordingUnit unit = new RecordingUnit(time::nanos);
     private final TestConnections connections = TestConnections.plain();
 
-    /** From then on the member does not answer. */
-    private Duration silentFrom = Duration.ofDays(1);
+    /** The time at which the member becomes unreachable. */
+    private Duration unreachableAt = Duration.ofDays(1);
 
     @AfterEach
-    void disconnect() {
+    void tearDown() {
         connections.close();
     }
 
     @Test
-    void aHealthyMemberHasTheTimeToStaySo() throws Exception {
-        assertEquals("", closedInTheEnd());
+    void startAndAwaitHealthy_healthyMember_settlesPastDeadline() throws Exception {
+        assertEquals(List.of(), awaitMember());
 
-        assertTrue(now.get() >= SETTLE.toNanos());
+        assertTrue(now.get() >= SETTLE_TIME.toNanos());
     }
 
     @Test
-    void aMemberThatFallsSilentLaterIsNotWaitedForAnyLonger() throws Exception {
-        silentFrom = MINUTE.multipliedBy(5);
+    void startAndAwaitHealthy_unreachableWhileSettling_fails() throws Exception {
+        unreachableAt = MINUTE.multipliedBy(5);
 
-        assertTrue(closedInTheEnd().contains("local-linearizable-read"));
+        assertTrue(awaitMember().stream().anyMatch(gate -> gate.is(GateId.LOCAL_LINEARIZABLE_READ)));
 
-        assertTrue(now.get() < SETTLE.toNanos());
+        assertTrue(now.get() < SETTLE_TIME.toNanos());
     }
 
-    /** Waits for the member, and returns the names of the gates that were closed at the last look. */
-    private String closedInTheEnd() throws InterruptedException {
+    /** Waits for the member and returns the gates that failed in the last observation. */
+    private List<GateView> awaitMember() throws InterruptedException {
         TestEngine engine = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
-                .newEngine(unit, this::look, new InMemoryOperationStore(), time);
-        OperationRequest request = request(OperationKind.RECOVER).withSettleSeconds((double) SETTLE.toSeconds());
-        MemberStart member = engine.lifecycle().newStart(engine.newRun(newCheckpoint("op-1", request)));
-        return Gate.joinNames(member.startAndAwaitHealthy(time.after(MINUTE)));
+                .newEngine(unit, this::observe, new InMemoryOperationStore(), time);
+        OperationRequest request = request(OperationKind.RECOVER).withSettleSeconds((double) SETTLE_TIME.toSeconds());
+        MemberStart start = engine.lifecycle().newStart(engine.newRun(newCheckpoint("op-1", request)));
+        return start.startAndAwaitHealthy(time.after(MINUTE));
     }
 
-    private HealthObservation look() {
-        ClusterFixture seen =
+    private HealthObservation observe() {
+        ClusterFixture cluster =
                 ClusterFixture.withLeader(3, 2).observedAt(now.get()).unit(Optional.of(unit.state()));
-        return (now.get() < silentFrom.toNanos() ? seen : seen.unreachable(1)).observation();
+        return (now.get() < unreachableAt.toNanos() ? cluster : cluster.unreachable(1)).observation();
     }
 }

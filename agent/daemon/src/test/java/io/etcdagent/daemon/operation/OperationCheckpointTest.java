@@ -17,64 +17,72 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Tests what remains to be done for an operation if the agent died in one of its phases. */
+/** Tests what a checkpoint in each phase implies after a crash. */
 class OperationCheckpointTest {
 
-    private static final Set<Phase> NEVER = Set.of();
+    private static final Set<Phase> NO_PHASES = Set.of();
 
-    private static Set<Phase> phases(OperationKind kind, Predicate<OperationCheckpoint> rule) {
+    private static Set<Phase> matchingPhases(OperationKind kind, Predicate<OperationCheckpoint> rule) {
         return EnumSet.allOf(Phase.class).stream()
                 .filter(phase -> rule.test(checkpoint(kind, phase, "run-1", null)))
                 .collect(Collectors.toSet());
     }
 
-    private static Set<Phase> from(Phase first) {
+    private static Set<Phase> phasesFrom(Phase first) {
         return EnumSet.range(first, Phase.CLEANUP);
     }
 
-    private static Set<Phase> before(Phase end) {
+    private static Set<Phase> phasesBefore(Phase end) {
         return EnumSet.complementOf(EnumSet.range(end, Phase.CLEANUP));
     }
 
     @Test
-    void etcdMayBeDownByOurHandFromTheStopOnAndNeverByADefragmentation() {
-        assertEquals(from(Phase.STOP), phases(OperationKind.RESTART, OperationCheckpoint::mayHaveStoppedEtcd));
-        assertEquals(NEVER, phases(OperationKind.DEFRAGMENT, OperationCheckpoint::mayHaveStoppedEtcd));
-    }
-
-    @Test
-    void onlyAStopThatMayHaveBeenCarriedOutAndIsNotOnItsWayBackKeepsEtcdDown() {
-        assertEquals(Set.of(Phase.STOP, Phase.HOOK), phases(OperationKind.STOP, OperationCheckpoint::keepsMemberDown));
-        assertEquals(NEVER, phases(OperationKind.RESTART, OperationCheckpoint::keepsMemberDown));
-        assertEquals(NEVER, phases(OperationKind.START, OperationCheckpoint::keepsMemberDown));
-    }
-
-    /** No lock protects a rebuild, so it must not be left half done: the old data is moved last. */
-    @Test
-    void aRecoveryCanOnlyGoForwardFromTheRemovalOnAndARebuildOnceTheOldDataIsMoved() {
-        assertEquals(from(Phase.REMOVE), phases(OperationKind.RECOVER, OperationCheckpoint::isCommittedReplacement));
+    void mayHaveStoppedEtcd_fromStopPhaseExceptForDefragmentation() {
         assertEquals(
-                before(Phase.REMOVE), phases(OperationKind.RECOVER, OperationCheckpoint::isUncommittedReplacement));
-        assertTrue(phases(OperationKind.REBUILD, OperationCheckpoint::isCommittedReplacement)
-                .containsAll(from(Phase.MOVE_ASIDE)));
-        assertTrue(phases(OperationKind.REBUILD, OperationCheckpoint::isUncommittedReplacement)
+                phasesFrom(Phase.STOP), matchingPhases(OperationKind.RESTART, OperationCheckpoint::mayHaveStoppedEtcd));
+        assertEquals(NO_PHASES, matchingPhases(OperationKind.DEFRAGMENT, OperationCheckpoint::mayHaveStoppedEtcd));
+    }
+
+    @Test
+    void keepsMemberDown_onlyForStopInEffect() {
+        assertEquals(
+                Set.of(Phase.STOP, Phase.HOOK),
+                matchingPhases(OperationKind.STOP, OperationCheckpoint::keepsMemberDown));
+        assertEquals(NO_PHASES, matchingPhases(OperationKind.RESTART, OperationCheckpoint::keepsMemberDown));
+        assertEquals(NO_PHASES, matchingPhases(OperationKind.START, OperationCheckpoint::keepsMemberDown));
+    }
+
+    /** A rebuild is not protected by the lock, so it moves the old data last and must complete from then on. */
+    @Test
+    void isCommittedReplacement_fromRemoveOrMoveAsidePhase() {
+        assertEquals(
+                phasesFrom(Phase.REMOVE),
+                matchingPhases(OperationKind.RECOVER, OperationCheckpoint::isCommittedReplacement));
+        assertEquals(
+                phasesBefore(Phase.REMOVE),
+                matchingPhases(OperationKind.RECOVER, OperationCheckpoint::isUncommittedReplacement));
+        assertTrue(matchingPhases(OperationKind.REBUILD, OperationCheckpoint::isCommittedReplacement)
+                .containsAll(phasesFrom(Phase.MOVE_ASIDE)));
+        assertTrue(matchingPhases(OperationKind.REBUILD, OperationCheckpoint::isUncommittedReplacement)
                 .contains(Phase.STOP));
-        assertEquals(NEVER, phases(OperationKind.RESTART, OperationCheckpoint::isCommittedReplacement));
-        assertEquals(NEVER, phases(OperationKind.RESTART, OperationCheckpoint::isUncommittedReplacement));
+        assertEquals(NO_PHASES, matchingPhases(OperationKind.RESTART, OperationCheckpoint::isCommittedReplacement));
+        assertEquals(NO_PHASES, matchingPhases(OperationKind.RESTART, OperationCheckpoint::isUncommittedReplacement));
     }
 
     @ParameterizedTest
     @EnumSource(OperationKind.class)
-    void anOperationThatHasEndedHasNothingToFinish(OperationKind kind) {
-        OperationCheckpoint ended = checkpoint(kind, Phase.STOP, "run-1", null).withState(OperationState.FAILED);
+    void finishedOperation_leavesNoPendingWork(OperationKind kind) {
+        OperationCheckpoint finished =
+                checkpoint(kind, Phase.STOP, "run-1", null).withState(OperationState.FAILED);
 
-        assertEquals(Optional.empty(), ended.findUnfinished());
-        assertFalse(ended.keepsMemberDown() || ended.isCommittedReplacement() || ended.isUncommittedReplacement());
+        assertEquals(Optional.empty(), finished.findUnfinished());
+        assertFalse(
+                finished.keepsMemberDown() || finished.isCommittedReplacement() || finished.isUncommittedReplacement());
     }
 
-    /** Otherwise an agent that died during the recovery would start a member that an operator keeps down. */
+    /** Otherwise an agent that crashed during the recovery would start a member that is stopped for maintenance. */
     @Test
-    void aRecoveryThatHasChangedNothingLeavesAStoppedMemberDown() {
+    void keepsMemberDown_uncommittedRecovery_inheritsFromPreviousStop() {
         OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null);
         OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null);
 

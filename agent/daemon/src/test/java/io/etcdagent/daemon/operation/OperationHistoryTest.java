@@ -30,22 +30,22 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests what an agent knows about its operations after a restart. */
+/** Tests the operation history and events across agent restarts. */
 final class OperationHistoryTest {
 
     private static final IdempotencyKey KEY = new IdempotencyKey("k-1", "digest");
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final String ID = "20261127-030000-1a2b3c4d";
 
     @TempDir
-    Path state;
+    Path stateDirectory;
 
     private OperationHistory history;
     private final Time time = new FakeTime(System::nanoTime);
 
     @BeforeEach
     void open() {
-        history = new OperationHistory(state.resolve("operations"), time);
+        history = new OperationHistory(stateDirectory.resolve("operations"), time);
         history.start();
     }
 
@@ -54,132 +54,142 @@ final class OperationHistoryTest {
         history.close();
     }
 
-    /** The operations that the agent knows after a restart. */
-    private List<SavedOperation> newestFirst() {
+    /** Simulates an agent restart and returns the saved operations. */
+    private List<SavedOperation> readAfterRestart() {
         history.close();
         open();
         return history.read();
     }
 
     /**
-     * The newest operation after a restart, once every event is saved: on a busy disk the last events are written after
-     * the agent has ended.
+     * Simulates an agent restart and returns the latest operation. Waits for all events, because on a slow disk the
+     * last ones are written after {@code close} returns.
      */
-    private SavedOperation afterARestart(OperationEvents events) {
+    private SavedOperation awaitSavedAfterRestart(OperationEvents events) {
         history.close();
         open();
         return Await.until(
-                "every event is saved",
-                SOON,
+                "all events are saved",
+                TIMEOUT,
                 () -> history.read().get(0),
                 saved -> saved.events().equals(events.retainedEvents()));
     }
 
-    private OperationEvents events(String id) {
-        return new OperationEvents(newCheckpoint(id, request(OperationKind.RESTART)), NODE.memberName(), pulse(), time);
+    private OperationEvents newEvents(String id) {
+        return new OperationEvents(
+                newCheckpoint(id, request(OperationKind.RESTART)), NODE.memberName(), newHeartbeat(), time);
     }
 
-    private static Heartbeat pulse() {
+    private static Heartbeat newHeartbeat() {
         return new Heartbeat(System::nanoTime);
     }
 
-    private OperationEvents written(String id) {
-        OperationEvents events = events(id);
+    private OperationEvents addOperation(String id) {
+        OperationEvents events = newEvents(id);
         history.add(events, KEY);
         return events;
     }
 
     private Path file(String id) {
-        return state.resolve("operations").resolve(id + ".json");
+        return stateDirectory.resolve("operations").resolve(id + ".json");
     }
 
     @Test
-    void ofAnOperationThatWasCutOffTheJournalAndCrashRecoveryTellTheOutcome() {
-        PendingWork nothing = new PendingWork.None();
-        OperationCheckpoint cutOff = checkpoint(OperationKind.RESTART, Phase.START, null, null);
+    void resultAfterAgentRestart_followsCheckpointAndPendingWork() {
+        PendingWork noPendingWork = new PendingWork.None();
+        OperationCheckpoint interrupted = checkpoint(OperationKind.RESTART, Phase.START, null, null);
         OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.HOOK, null, null);
 
-        assertOutcome(OperationState.SUCCEEDED, "", cutOff.withState(OperationState.SUCCEEDED), nothing);
+        assertOutcome(OperationState.SUCCEEDED, "", interrupted.withState(OperationState.SUCCEEDED), noPendingWork);
         assertOutcome(
-                OperationState.FAILED, "has completed the cleanup", cutOff.withState(OperationState.FAILED), nothing);
+                OperationState.FAILED,
+                "has completed the cleanup",
+                interrupted.withState(OperationState.FAILED),
+                noPendingWork);
         assertOutcome(
                 OperationState.FAILED,
                 "Nothing was stopped.",
-                cutOff.withPhase(Phase.RECORD).withState(OperationState.FAILED),
-                nothing);
+                interrupted.withPhase(Phase.RECORD).withState(OperationState.FAILED),
+                noPendingWork);
         assertOutcome(
                 OperationState.SUCCEEDED,
                 "The host was rebooted, and m1 (8000000000000001) is healthy again",
                 checkpoint(OperationKind.RESTART, Phase.CLEANUP, null, "reboot").withState(OperationState.SUCCEEDED),
-                nothing);
+                noPendingWork);
         assertOutcome(
-                OperationState.RUNNING, "finishing the operation", cutOff, new PendingWork.MemberUnhealthy("down"));
-        assertOutcome(OperationState.SUCCEEDED, "kept down", stop, new PendingWork.Maintenance(Notice.of("kept down")));
+                OperationState.RUNNING,
+                "finishing the operation",
+                interrupted,
+                new PendingWork.MemberUnhealthy("down"));
+        assertOutcome(
+                OperationState.SUCCEEDED, "is stopped", stop, new PendingWork.Maintenance(Notice.of("is stopped")));
 
-        // The journal has only the entry of the newest operation that wrote one.
-        OperationResult unknown =
-                OperationHistory.resultAfterAgentRestart(events("op-2").view(), cutOff, nothing);
-        assertTrue(unknown.message().contains("its result is unknown"), unknown::toString);
+        // Only the latest operation has a checkpoint.
+        OperationResult unknownResult =
+                OperationHistory.resultAfterAgentRestart(newEvents("op-2").view(), interrupted, noPendingWork);
+        assertTrue(unknownResult.message().contains("its result is unknown"), unknownResult::toString);
     }
 
-    private void assertOutcome(OperationState state, String words, OperationCheckpoint entry, PendingWork pending) {
-        OperationEvents events = new OperationEvents(entry, NODE.memberName(), pulse(), time);
-        OperationResult outcome = OperationHistory.resultAfterAgentRestart(events.view(), entry, pending);
-        assertEquals(state, outcome.state(), outcome::toString);
-        assertTrue(outcome.message().contains(words), outcome::toString);
+    private void assertOutcome(
+            OperationState expectedState, String expectedMessage, OperationCheckpoint checkpoint, PendingWork pending) {
+        OperationEvents events = new OperationEvents(checkpoint, NODE.memberName(), newHeartbeat(), time);
+        OperationResult outcome = OperationHistory.resultAfterAgentRestart(events.view(), checkpoint, pending);
+        assertEquals(expectedState, outcome.state(), outcome::toString);
+        assertTrue(outcome.message().contains(expectedMessage), outcome::toString);
     }
 
     @Test
-    void whatCouldNotBeWrittenIsWrittenWithWhatComesNext() throws Exception {
-        OperationEvents events = written(ID);
-        Path inTheWay = Files.createDirectory(state.resolve("operations").resolve(ID + ".json.new"));
+    void write_afterFailure_savesMissedEvents() throws Exception {
+        OperationEvents events = addOperation(ID);
+        Path blockingDirectory =
+                Files.createDirectory(stateDirectory.resolve("operations").resolve(ID + ".json.new"));
         try (LogCapture log = LogCapture.of(OperationHistory.class.getName())) {
-            events.enterPhase(Phase.CHECK, "asking");
-            Await.until("that event could not be written", SOON, log::lines, lines -> !lines.isEmpty());
+            events.enterPhase(Phase.CHECK, "checking");
+            Await.until("the write failure is logged", TIMEOUT, log::lines, lines -> !lines.isEmpty());
         }
-        Files.delete(inTheWay);
+        Files.delete(blockingDirectory);
         events.complete(OperationResult.of(OperationState.SUCCEEDED, "done"));
 
-        afterARestart(events);
+        awaitSavedAfterRestart(events);
     }
 
     @Test
-    void afterARestartEveryEventAndTheKeyAreKnownAndTheNumbersGoOn() {
-        OperationEvents before = written(ID);
-        before.enterPhase(Phase.CHECK, "asking");
-        SavedOperation saved = afterARestart(before);
+    void read_afterRestart_restoresKeyAndContinuesSequence() {
+        OperationEvents originalEvents = addOperation(ID);
+        originalEvents.enterPhase(Phase.CHECK, "checking");
+        SavedOperation saved = awaitSavedAfterRestart(originalEvents);
         assertEquals(KEY, saved.key());
-        OperationEvents next = new OperationEvents(saved.events(), pulse(), time);
-        history.saveFutureEvents(next, KEY);
-        next.reportProgress("finishing");
+        OperationEvents resumedEvents = new OperationEvents(saved.events(), newHeartbeat(), time);
+        history.saveFutureEvents(resumedEvents, KEY);
+        resumedEvents.reportProgress("finishing");
 
-        List<OperationEvent> events = afterARestart(next).events();
+        List<OperationEvent> events = awaitSavedAfterRestart(resumedEvents).events();
         assertEquals(
                 List.of(1L, 2L, 3L),
                 events.stream().map(OperationEvent::sequence).toList());
         assertEquals("finishing", events.get(2).operation().message());
     }
 
-    /** An ID begins with the time of the request. */
+    /** Operation IDs start with the time of the request. */
     @Test
-    void theNewestComesFirstAndWhatCannotBeReadIsLeftOut() throws Exception {
+    void read_returnsLatestFirstAndSkipsUnreadableFiles() throws Exception {
         Instant noon = Instant.parse("2026-11-27T12:00:00Z");
         List<String> ids = Stream.of(noon.plusSeconds(1), noon, noon.minus(Duration.ofHours(9)))
                 .map(Operations::newId)
                 .toList();
-        ids.forEach(this::written);
+        ids.forEach(this::addOperation);
         Files.writeString(file("20261127-040000-00000000"), "{\"version\":9,\"operation\":\"x\"}\n");
         Files.writeString(file("20261127-050000-00000000"), "");
         assertEquals(
                 ids,
-                newestFirst().stream()
+                readAfterRestart().stream()
                         .map(saved -> saved.events().get(0).operation().id())
                         .toList());
     }
 
     @Test
-    void anOperationThatTellsForDaysKeepsItsNewestEvents() {
-        OperationEvents events = written(ID);
+    void reportProgress_manyEvents_retainsOnlyLatest() {
+        OperationEvents events = addOperation(ID);
         for (int i = 0; i < 2 * OperationEvents.MAX_EVENTS; i++) {
             events.reportProgress("waiting, " + i);
         }
@@ -188,44 +198,44 @@ final class OperationHistoryTest {
         assertEquals(
                 events.latestSequence() - OperationEvents.MAX_EVENTS + 1,
                 events.retainedEvents().get(0).sequence());
-        afterARestart(events);
+        awaitSavedAfterRestart(events);
     }
 
     @Test
-    void aDiskThatTakesNothingKeepsNothingFromGoingOn() throws Exception {
-        Files.writeString(state.resolve("operations"), "in the way");
-        OperationEvents events = written(ID);
+    void add_unwritableDirectory_doesNotFailOperation() throws Exception {
+        Files.writeString(stateDirectory.resolve("operations"), "not a directory");
+        OperationEvents events = addOperation(ID);
         events.complete(OperationResult.of(OperationState.SUCCEEDED, "done"));
         assertEquals(OperationState.SUCCEEDED, events.view().state());
-        assertEquals(List.of(), newestFirst());
+        assertEquals(List.of(), readAfterRestart());
     }
 
     @Test
-    void whoFollowsAfterAnEventIsGivenTheNextOnesOnly() {
-        OperationEvents events = events(ID);
-        events.enterPhase(Phase.CHECK, "asking");
-        events.enterPhase(Phase.RECORD, "marking");
-        List<Long> told = new ArrayList<>();
+    void subscribe_afterSequence_deliversOnlyLaterEvents() {
+        OperationEvents events = newEvents(ID);
+        events.enterPhase(Phase.CHECK, "checking");
+        events.enterPhase(Phase.RECORD, "recording");
+        List<Long> sequences = new ArrayList<>();
 
-        events.subscribe(2, event -> told.add(event.sequence()));
+        events.subscribe(2, event -> sequences.add(event.sequence()));
         events.complete(OperationResult.of(OperationState.SUCCEEDED, "done"));
 
-        assertEquals(List.of(3L, 4L), told);
+        assertEquals(List.of(3L, 4L), sequences);
     }
 
     @Test
-    void whoeverIsToldTheEndFindsItInTheAudit() {
+    void complete_auditsBeforeNotifyingSubscribers() {
         try (LogCapture audit = LogCapture.of("audit")) {
-            OperationEvents events = events(ID);
-            List<String> atTheEnd = new ArrayList<>();
-            events.subscribe(events.latestSequence(), event -> atTheEnd.addAll(audit.lines()));
+            OperationEvents events = newEvents(ID);
+            List<String> auditLinesAtCompletion = new ArrayList<>();
+            events.subscribe(events.latestSequence(), event -> auditLinesAtCompletion.addAll(audit.lines()));
 
-            events.enterPhase(Phase.CHECK, "asking");
+            events.enterPhase(Phase.CHECK, "checking");
             assertEquals(List.of(), audit.lines());
             events.complete(OperationResult.of(OperationState.FAILED, "no quorum"));
 
             String line = "tester restart " + ID + " of m1 (8000000000000001) -> failed in phase check: no quorum";
-            assertEquals(List.of(line), atTheEnd);
+            assertEquals(List.of(line), auditLinesAtCompletion);
             assertEquals(List.of(line), audit.lines());
         }
     }

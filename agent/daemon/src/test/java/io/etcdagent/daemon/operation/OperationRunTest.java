@@ -27,47 +27,47 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests whether a running operation can still be cancelled, and how it waits for long calls. */
+/** Tests cancellation and long-running calls. */
 @Timeout(600)
 class OperationRunTest {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final Duration MINUTE = Duration.ofMinutes(1);
 
-    /** Advances when somebody waits. */
+    /** Advances whenever a thread sleeps. */
     private final AtomicLong now = new AtomicLong();
 
-    private final Time time = new AcceleratedTime(now::get, pause -> now.addAndGet(pause.toNanos()));
-    private final Heartbeat pulse = new Heartbeat(time::nanos);
+    private final Time time = new AcceleratedTime(now::get, duration -> now.addAndGet(duration.toNanos()));
+    private final Heartbeat heartbeat = new Heartbeat(time::nanos);
     private final TestConnections connections = TestConnections.plain();
     private final TestEngine engine = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
             .newEngine(
                     new RecordingUnit(time::nanos),
                     () -> {
-                        throw new AssertionError("nobody looks in this test");
+                        throw new AssertionError("Unexpected observation");
                     },
                     new InMemoryOperationStore(),
                     time);
-    private final OperationRun run = run();
+    private final OperationRun run = newRun();
 
     @AfterEach
-    void disconnect() {
+    void tearDown() {
         connections.close();
     }
 
     @Test
-    void whatWasCancelledCannotBeCommitted() {
+    void commit_afterCancel_throws() {
         assertFalse(run.isCanceled());
 
         assertTrue(run.cancel());
-        assertTrue(run.cancel(), "saying it twice is saying it once");
+        assertTrue(run.cancel(), "cancel must be idempotent");
 
         assertThrows(OperationAbortedException.class, run::commit);
         assertTrue(run.isCanceled());
     }
 
     @Test
-    void whatWasCommittedCannotBeCancelled() throws Exception {
+    void cancel_afterCommit_returnsFalse() throws Exception {
         run.commit();
         run.commit();
 
@@ -76,36 +76,36 @@ class OperationRunTest {
     }
 
     @Test
-    void ofTwoAtOnceExactlyOneWins() throws Exception {
-        ExecutorService other = Executors.newSingleThreadExecutor();
+    void cancel_racingWithCommit_exactlyOneWins() throws Exception {
+        ExecutorService executor = Executors.newSingleThreadExecutor();
         try {
             for (int round = 0; round < 500; round++) {
-                OperationRun contested = run();
-                CyclicBarrier start = new CyclicBarrier(2);
-                CompletableFuture<Boolean> cancelled = CompletableFuture.supplyAsync(
+                OperationRun racingRun = newRun();
+                CyclicBarrier barrier = new CyclicBarrier(2);
+                CompletableFuture<Boolean> canceled = CompletableFuture.supplyAsync(
                         () -> {
-                            meet(start);
-                            return contested.cancel();
+                            awaitBarrier(barrier);
+                            return racingRun.cancel();
                         },
-                        other);
-                meet(start);
+                        executor);
+                awaitBarrier(barrier);
 
-                assertNotEquals(isCommitted(contested), cancelled.get(30, TimeUnit.SECONDS));
+                assertNotEquals(tryCommit(racingRun), canceled.get(30, TimeUnit.SECONDS));
             }
         } finally {
-            other.shutdownNow();
+            executor.shutdownNow();
         }
     }
 
-    private static void meet(CyclicBarrier start) {
+    private static void awaitBarrier(CyclicBarrier barrier) {
         try {
-            start.await(30, TimeUnit.SECONDS);
+            barrier.await(30, TimeUnit.SECONDS);
         } catch (Exception e) {
             throw new AssertionError(e);
         }
     }
 
-    private static boolean isCommitted(OperationRun run) {
+    private static boolean tryCommit(OperationRun run) {
         try {
             run.commit();
             return true;
@@ -115,31 +115,31 @@ class OperationRunTest {
     }
 
     @Test
-    void whoWaitsForALongCallIsSeenToLive() throws Exception {
-        Duration[] silence = {Duration.ZERO};
+    void callWithHeartbeat_slowCall_recordsHeartbeats() throws Exception {
+        Duration[] heartbeatAge = {Duration.ZERO};
 
-        run.callWithHeartbeat("a long call", () -> {
-            Await.until("a minute passes", SOON, () -> now.get() > MINUTE.toNanos());
-            silence[0] = pulse.timeSinceProgress();
+        run.callWithHeartbeat("slow-call", () -> {
+            Await.until("a minute has passed", TIMEOUT, () -> now.get() > MINUTE.toNanos());
+            heartbeatAge[0] = heartbeat.timeSinceProgress();
         });
 
-        assertTrue(silence[0].toSeconds() < 2, silence[0]::toString);
+        assertTrue(heartbeatAge[0].toSeconds() < 2, heartbeatAge[0]::toString);
     }
 
     @Test
-    void whatEtcdAnswersIsPassedOn() {
-        EtcdException refused = new EtcdException(EtcdException.Kind.REFUSED, "no space left on device");
+    void callWithHeartbeat_checkedException_isRethrown() {
+        EtcdException failure = new EtcdException(EtcdException.Kind.REFUSED, "no space left on device");
 
         assertSame(
-                refused,
+                failure,
                 assertThrows(
                         EtcdException.class,
                         () -> run.callWithHeartbeat("defragment", () -> {
-                            throw refused;
+                            throw failure;
                         })));
     }
 
-    private OperationRun run() {
-        return engine.newRun(newCheckpoint("op-1", request(OperationKind.DEFRAGMENT)), pulse);
+    private OperationRun newRun() {
+        return engine.newRun(newCheckpoint("op-1", request(OperationKind.DEFRAGMENT)), heartbeat);
     }
 }

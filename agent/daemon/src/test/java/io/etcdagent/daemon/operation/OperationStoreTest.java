@@ -27,43 +27,43 @@ class OperationStoreTest {
     Path directory;
 
     @Test
-    void whatWasWrittenIsReadAfterARestartOfTheAgent() throws OperationStoreException {
-        assertEquals(Optional.empty(), journal("journal").read());
+    void read_afterWrite_returnsSameCheckpoint() throws OperationStoreException {
+        assertEquals(Optional.empty(), store("checkpoint").read());
         OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.MOVE_ASIDE, null, null)
                 .withReplacement(new ReplacementPlan("8000000000000001", null, false));
-        for (OperationCheckpoint entry : List.of(STOP, recovery, recovery.withPrevious(STOP))) {
-            journal("journal").write(entry);
-            assertEquals(Optional.of(entry), journal("journal").read());
+        for (OperationCheckpoint checkpoint : List.of(STOP, recovery, recovery.withPrevious(STOP))) {
+            store("checkpoint").write(checkpoint);
+            assertEquals(Optional.of(checkpoint), store("checkpoint").read());
         }
     }
 
-    /** An entry without a state could otherwise mean that no operation is running, and leave a member down. */
+    /** Treating such a file as "no operation is running" could leave a member down. */
     @ParameterizedTest
-    @ValueSource(strings = {"", "{\"version\":1,\"phase\":\"stop\"}", "\u00ff is no UTF-8"})
-    void aJournalThatCannotBeUnderstoodIsLeftAsItIsAndSaysWhatToDo(String text) throws Exception {
-        Path path = Files.writeString(directory.resolve("journal"), text, StandardCharsets.ISO_8859_1);
+    @ValueSource(strings = {"", "{\"version\":1,\"phase\":\"stop\"}", "\u00ff is not UTF-8"})
+    void read_malformedFile_throwsWithRemedyAndKeepsFile(String content) throws Exception {
+        Path path = Files.writeString(directory.resolve("checkpoint"), content, StandardCharsets.ISO_8859_1);
 
-        String words = message(() -> journal("journal").read());
+        String error = errorMessage(() -> store("checkpoint").read());
 
-        assertTrue(words.startsWith("Cannot read the checkpoint " + path + ": "), words);
-        assertTrue(words.endsWith("mv " + path + " " + path + ".aside"), words);
-        assertEquals(text, Files.readString(path, StandardCharsets.ISO_8859_1));
+        assertTrue(error.startsWith("Cannot read the checkpoint " + path + ": "), error);
+        assertTrue(error.endsWith("mv " + path + " " + path + ".aside"), error);
+        assertEquals(content, Files.readString(path, StandardCharsets.ISO_8859_1));
     }
 
     @Test
-    void aJournalThatCannotBeWrittenIsAnErrorThatNamesTheFile() {
-        Path path = directory.resolve("gone/journal");
+    void write_missingDirectory_throwsWithPath() {
+        Path path = directory.resolve("missing/checkpoint");
 
-        String words = message(() -> journal("gone/journal").write(STOP));
+        String error = errorMessage(() -> store("missing/checkpoint").write(STOP));
 
-        assertTrue(words.startsWith("Cannot write the checkpoint " + path + ": "), words);
+        assertTrue(error.startsWith("Cannot write the checkpoint " + path + ": "), error);
     }
 
-    private static String message(Executable access) {
+    private static String errorMessage(Executable access) {
         return assertThrows(OperationStoreException.class, access).getMessage();
     }
 
-    private OperationStore journal(String name) {
+    private OperationStore store(String name) {
         return OperationStore.of(new AtomicFile(directory.resolve(name)));
     }
 }

@@ -37,130 +37,141 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests requests and the thread that carries them out, with a real etcd for lock and record. */
+/** Tests request handling and the worker thread. The lock and the record are in a real etcd. */
 @ExtendWith(SharedClusterExtension.class)
 class OperationsIT {
 
-    private static final Duration CALL = Duration.ofSeconds(60);
-    private static final Duration SOON = Duration.ofSeconds(60);
-    private static final OperationRequest REHEARSAL =
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final OperationRequest DRY_RUN =
             request(OperationKind.RESTART).withDryRun(true);
 
     @TempDir
     private Path directory;
 
     private final TestConnections connections = TestConnections.plain();
-    private final EngineFixture beside;
-    private final InMemoryOperationStore journal = new InMemoryOperationStore();
+    private final EngineFixture fixture;
+    private final InMemoryOperationStore store = new InMemoryOperationStore();
 
-    /** Holds every operation at its first look until it is released. */
-    private final CountDownLatch mayLook = new CountDownLatch(1);
+    /** Blocks every observation until it is counted down. */
+    private final CountDownLatch observationLatch = new CountDownLatch(1);
 
     private final RecordingUnit unit = new RecordingUnit(System::nanoTime);
     private volatile Duration listAge = Duration.ZERO;
 
     OperationsIT(LocalCluster cluster) {
-        beside = new EngineFixture(connections, cluster.endpoints().get(0), CALL);
+        fixture = new EngineFixture(connections, cluster.endpoints().get(0), CALL_TIMEOUT);
     }
 
     @AfterEach
-    void leaveNoRecord() throws Exception {
-        beside.removeRecord();
+    void tearDown() throws Exception {
+        fixture.removeRecord();
         connections.close();
     }
 
     @Test
-    void whoHearsOfTheEndOfAnOperationMayOrderTheNextOneAtOnce() throws Exception {
-        try (Operations operations = started(beside.newEngine(unit, this::look, journal, new SystemTime()))) {
-            String first = rehearse(operations).id();
-            CompletableFuture<OperationView> next = new CompletableFuture<>();
-            // Runs on the thread that reports the end, as if that thread were preempted while a follower reacts.
-            operations.events(first).subscribe(event -> orderOnceEnded(event, operations, next));
-            mayLook.countDown();
+    void submit_fromCompletionListener_isAccepted() throws Exception {
+        try (Operations operations = startIdle(fixture.newEngine(unit, this::observe, store, new SystemTime()))) {
+            String firstId = submitDryRun(operations).id();
+            CompletableFuture<OperationView> nextOperation = new CompletableFuture<>();
+            // Submits from the thread that publishes the result, as if a subscriber reacted before that thread
+            // continued.
+            operations.events(firstId).subscribe(event -> submitOnCompletion(event, operations, nextOperation));
+            observationLatch.countDown();
 
-            String second = next.get(SOON.toSeconds(), TimeUnit.SECONDS).id();
-            assertNotEquals(first, second);
+            String secondId =
+                    nextOperation.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS).id();
+            assertNotEquals(firstId, secondId);
             Await.until(
-                    "that one is carried out, too",
-                    SOON,
-                    () -> operations.events(second).view().state() != OperationState.RUNNING);
-            Await.until("nothing is at work", SOON, () -> operations.current().isEmpty());
-            assertEquals(Optional.empty(), journal.checkpoint, "of a rehearsal nothing is written down");
+                    "the second operation has finished",
+                    TIMEOUT,
+                    () -> operations.events(secondId).view().state() != OperationState.RUNNING);
+            Await.until(
+                    "no operation is running",
+                    TIMEOUT,
+                    () -> operations.current().isEmpty());
+            assertEquals(Optional.empty(), store.checkpoint, "a dry run must not write a checkpoint");
         }
     }
 
-    private static OperationView rehearse(Operations operations) throws RequestRefusedException {
-        return operations.submit(REHEARSAL, EngineFixture.REQUESTER, Duration.ZERO, Optional.empty());
+    private static OperationView submitDryRun(Operations operations) throws RequestRefusedException {
+        return operations.submit(DRY_RUN, EngineFixture.REQUESTER, Duration.ZERO, Optional.empty());
     }
 
-    private static void orderOnceEnded(
-            OperationEvent event, Operations operations, CompletableFuture<OperationView> next) {
+    private static void submitOnCompletion(
+            OperationEvent event, Operations operations, CompletableFuture<OperationView> nextOperation) {
         if (event.operation().state() == OperationState.RUNNING) {
             return;
         }
         try {
-            next.complete(rehearse(operations));
+            nextOperation.complete(submitDryRun(operations));
         } catch (RequestRefusedException e) {
-            next.completeExceptionally(e);
+            nextOperation.completeExceptionally(e);
         }
     }
 
-    /** The supervisor may have a stop in its queue, which only a start cancels. */
+    /** systemd may still have a stop job queued, which only a start cancels. */
     @Test
-    void theRecordOfAMemberThatMayStillBeStoppedIsUnlockedByNobody() throws Exception {
-        TestEngine engine = beside.newEngine(unit, this::look, journal, new SystemTime());
-        try (Operations operations = started(engine)) {
-            beside.writeRecord(OperationKind.RESTART, Phase.STOP);
+    void unlock_memberMayStillBeStopped_isRefused() throws Exception {
+        TestEngine engine = fixture.newEngine(unit, this::observe, store, new SystemTime());
+        try (Operations operations = startIdle(engine)) {
+            fixture.writeRecord(OperationKind.RESTART, Phase.STOP);
             unit.stopAndRefuseStarts();
-            assertNotUnlocked("is about to be stopped", engine, operations);
+            assertUnlockRefused("is about to be stopped", engine, operations);
 
-            rehearse(operations);
-            assertNotUnlocked("is running on", engine, operations);
-            mayLook.countDown();
+            submitDryRun(operations);
+            assertUnlockRefused("is running on", engine, operations);
+            observationLatch.countDown();
         }
     }
 
-    private void assertNotUnlocked(String why, TestEngine engine, Operations operations) throws Exception {
-        DisruptionUnlocker unlock = engine.newUnlocker(operations);
+    private void assertUnlockRefused(String expectedMessage, TestEngine engine, Operations operations)
+            throws Exception {
+        DisruptionUnlocker unlocker = engine.newUnlocker(operations);
 
-        RequestRefusedException refused = assertThrows(
-                RequestRefusedException.class, () -> unlock.unlock("op-1", "a test", EngineFixture.REQUESTER, false));
+        RequestRefusedException refusal = assertThrows(
+                RequestRefusedException.class, () -> unlocker.unlock("op-1", "test", EngineFixture.REQUESTER, false));
 
-        assertTrue(refused.getMessage().contains(why), refused.getMessage());
-        assertTrue(beside.hasRecord());
+        assertTrue(refusal.getMessage().contains(expectedMessage), refusal.getMessage());
+        assertTrue(fixture.hasRecord());
     }
 
-    /** Otherwise, as long as no member answers, it would fill the log and keep the disk busy. */
+    /** Immediate retries would flood the log and the disk while no member is reachable. */
     @Test
-    void aReplacementThatCannotGoOnIsNotTriedAgainAtOnce() throws Exception {
+    void resume_afterFailedAttempt_waitsForDelay() throws Exception {
         AtomicLong now = new AtomicLong();
-        AtomicInteger pauses = new AtomicInteger();
-        mayLook.countDown();
-        try (Operations operations = recovering(new AcceleratedTime(now::get, pause -> pauses.incrementAndGet()))) {
+        AtomicInteger sleepCount = new AtomicInteger();
+        observationLatch.countDown();
+        try (Operations operations =
+                startWithInterruptedRecovery(new AcceleratedTime(now::get, duration -> sleepCount.incrementAndGet()))) {
             Await.until(
-                    "the first attempt has ended",
-                    SOON,
+                    "the first attempt has failed",
+                    TIMEOUT,
                     () -> operations.list().stream().map(OperationView::state).toList(),
                     List.of(OperationState.FAILED)::equals);
             OperationEvents events = operations.events("op-1");
-            long newest = events.latestSequence();
+            long latestSequence = events.latestSequence();
 
-            int before = pauses.get();
-            Await.until("it has looked again", SOON, () -> pauses.get() >= before + 3);
-            assertEquals(newest, events.latestSequence());
+            int initialSleepCount = sleepCount.get();
+            Await.until(
+                    "the worker has run three more passes", TIMEOUT, () -> sleepCount.get() >= initialSleepCount + 3);
+            assertEquals(latestSequence, events.latestSequence());
 
             now.addAndGet(Duration.ofSeconds(10).toNanos());
-            Await.until("it is tried again", SOON, () -> events.latestSequence() > newest);
+            Await.until("the recovery is resumed", TIMEOUT, () -> events.latestSequence() > latestSequence);
         }
     }
 
-    /** The quorum may never come back, and then only a rebuild helps. */
+    /** The quorum may be permanently lost, in which case a rebuild is the only remedy. */
     @Test
-    void aRecoveryThatWaitsForAQuorumHoldsUpNoRebuild() throws Exception {
+    void checkAdmissible_recoveryWaitingForQuorum_allowsRebuild() throws Exception {
         listAge = Duration.ofMinutes(5);
-        mayLook.countDown();
-        try (Operations operations = recovering(new SystemTime())) {
-            Await.until("it waits", SOON, () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
+        observationLatch.countDown();
+        try (Operations operations = startWithInterruptedRecovery(new SystemTime())) {
+            Await.until(
+                    "the operation is blocked",
+                    TIMEOUT,
+                    () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
 
             operations.checkAdmissible(request(OperationKind.REBUILD));
 
@@ -168,12 +179,15 @@ class OperationsIT {
         }
     }
 
-    /** Its new data may be damaged, and then only a rebuild from a backup helps. */
+    /** The new data may be corrupt, in which case a rebuild from a backup is the only remedy. */
     @Test
-    void aRebuildWhoseEtcdDoesNotServeHoldsUpNoOtherRebuild() throws Exception {
-        mayLook.countDown();
-        try (Operations operations = resuming(OperationKind.REBUILD, Phase.START, new SystemTime())) {
-            Await.until("it waits", SOON, () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
+    void checkAdmissible_rebuildWaitingForEtcd_allowsAnotherRebuild() throws Exception {
+        observationLatch.countDown();
+        try (Operations operations = startWithCheckpoint(OperationKind.REBUILD, Phase.START, new SystemTime())) {
+            Await.until(
+                    "the operation is blocked",
+                    TIMEOUT,
+                    () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
 
             operations.checkAdmissible(request(OperationKind.REBUILD));
 
@@ -181,36 +195,33 @@ class OperationsIT {
         }
     }
 
-    /** Operations of an agent whose earlier process died while it removed the dead member. No etcd answers. */
-    private Operations recovering(Time time) {
-        return resuming(OperationKind.RECOVER, Phase.REMOVE, time);
+    /** Starts an agent that crashed while removing the dead member. etcd is unreachable. */
+    private Operations startWithInterruptedRecovery(Time time) {
+        return startWithCheckpoint(OperationKind.RECOVER, Phase.REMOVE, time);
     }
 
-    /** Operations of an agent whose earlier process died in this phase. No etcd answers. */
-    private Operations resuming(OperationKind kind, Phase phase, Time time) {
-        journal.checkpoint = Optional.of(checkpoint(kind, phase, null, null));
-        Operations operations =
-                operations(EngineFixture.unreachable(connections, CALL).newEngine(unit, this::look, journal, time));
+    /** Starts an agent that crashed in the given phase. etcd is unreachable. */
+    private Operations startWithCheckpoint(OperationKind kind, Phase phase, Time time) {
+        store.checkpoint = Optional.of(checkpoint(kind, phase, null, null));
+        Operations operations = EngineFixture.unreachable(connections, CALL_TIMEOUT)
+                .newEngine(unit, this::observe, store, time)
+                .newOperations(directory);
         operations.start();
         return operations;
     }
 
-    /** Operations that have found no pending work, and look again in 15 seconds. */
-    private Operations started(TestEngine engine) {
-        Operations operations = operations(engine);
+    /** Starts an agent and waits for its first pass of crash recovery. The next pass is 15 seconds later. */
+    private Operations startIdle(TestEngine engine) {
+        Operations operations = engine.newOperations(directory);
         operations.start();
-        Await.until("they have looked", SOON, operations::hasCheckedPendingWork);
+        Await.until("crash recovery has run", TIMEOUT, operations::hasCheckedPendingWork);
         return operations;
     }
 
-    private Operations operations(TestEngine engine) {
-        return engine.newOperations(directory);
-    }
-
-    /** No member answers. */
-    private HealthObservation look() {
+    /** Returns an observation without a member list. */
+    private HealthObservation observe() {
         try {
-            mayLook.await();
+            observationLatch.await();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

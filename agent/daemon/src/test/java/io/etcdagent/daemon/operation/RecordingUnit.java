@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
 
-/** A unit that a test controls, and that records when its rescue timer was armed. */
+/** A fake unit that counts starts and records when its rescue timer was armed. */
 public final class RecordingUnit extends FakeUnit {
 
     private final LongSupplier nanoClock;
@@ -23,13 +23,13 @@ public final class RecordingUnit extends FakeUnit {
     private UnitState.ActiveState downState = UnitState.ActiveState.INACTIVE;
     private String invocationId = "run-2";
     private boolean armFails;
-    private Path joinFile = Path.of("/nowhere/etcd.env");
+    private Path joinFile = Path.of("/nonexistent/etcd.env");
 
     public RecordingUnit(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
     }
 
-    /** The times at which the timer was armed or an attempt was refused, by the test's clock. */
+    /** Returns the clock readings of all attempts to arm the timer, including failed ones. */
     List<Duration> armTimes() {
         return armTimes;
     }
@@ -38,37 +38,34 @@ public final class RecordingUnit extends FakeUnit {
         return disarmCount;
     }
 
-    /** How often etcd was told to start. */
     public int startCount() {
         return startCount;
     }
 
-    void setArmFails(boolean refuse) {
-        armFails = refuse;
+    void setArmFails(boolean fails) {
+        armFails = fails;
     }
 
-    /** The existing file that tells etcd how to join. */
+    /** Sets the file for the join settings, which must exist. */
     void setJoinFile(Path file) {
         joinFile = file;
     }
 
-    /** Takes etcd down, and refuses every start. */
     public void stopAndRefuseStarts() {
         running = false;
     }
 
-    /** Like {@link #stopAndRefuseStarts}, but the unit has failed. */
+    /** Like {@link #stopAndRefuseStarts}, but leaves the unit in the failed state. */
     void crash() {
         running = false;
         downState = UnitState.ActiveState.FAILED;
     }
 
-    /** Lets etcd run again. */
     void resume() {
         running = true;
     }
 
-    /** Simulates an etcd that exited by itself and was restarted by its supervisor. */
+    /** Simulates a crash of etcd followed by an automatic restart. */
     void autoRestart() {
         invocationId = "run-3";
     }
@@ -82,7 +79,7 @@ public final class RecordingUnit extends FakeUnit {
     public void start() throws UnitException {
         startCount++;
         if (!running) {
-            throw new UnitException("the start is refused");
+            throw new UnitException("injected start failure");
         }
     }
 
@@ -98,7 +95,7 @@ public final class RecordingUnit extends FakeUnit {
             public void arm() throws UnitException {
                 armTimes.add(Duration.ofNanos(nanoClock.getAsLong()));
                 if (armFails) {
-                    throw new UnitException("the rescue timer cannot be armed");
+                    throw new UnitException("injected timer failure");
                 }
             }
 
@@ -114,7 +111,7 @@ public final class RecordingUnit extends FakeUnit {
 
             @Override
             public String description() {
-                return "a timer of a test";
+                return "fake timer";
             }
         };
     }

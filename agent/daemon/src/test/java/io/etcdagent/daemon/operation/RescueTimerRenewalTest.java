@@ -14,23 +14,23 @@ class RescueTimerRenewalTest {
     private final RescueTimerRenewal timer = new RescueTimerRenewal(unit, new FakeTime(now::get));
 
     @Test
-    void whatWasJustArmedByAnotherIsArmedAnewAfterAMinute() {
+    void renewIfDue_armedByCaller_rearmsAfterOneMinute() {
         timer.markArmed();
         timer.renewIfDue();
         assertEquals(0, unit.armTimes().size());
 
-        pass(Duration.ofMinutes(1));
+        advanceClock(Duration.ofMinutes(1));
         timer.renewIfDue();
         timer.renewIfDue();
 
         assertEquals(1, unit.armTimes().size());
     }
 
-    /** For instance by a defragmentation, which never stops etcd. */
+    /** A defragmentation, for example, never stops etcd and never arms the timer. */
     @Test
-    void whatWasNeverArmedIsNeitherRenewedNorUndone() {
+    void renewIfDue_neverArmed_doesNotTouchTimer() {
         timer.renewIfDue();
-        pass(Duration.ofMinutes(1));
+        advanceClock(Duration.ofMinutes(1));
         timer.renewIfDue();
         timer.disarmIfStarted();
 
@@ -39,22 +39,22 @@ class RescueTimerRenewalTest {
     }
 
     @Test
-    void aTimerThatCouldNotBeArmedIsTriedAgainLongBeforeItElapses() {
+    void renewIfDue_armFailed_retriesAfterTenSeconds() {
         unit.setArmFails(true);
         timer.ensureStarted();
         unit.setArmFails(false);
         timer.renewIfDue();
         assertEquals(1, unit.armTimes().size());
 
-        pass(Duration.ofSeconds(10));
+        advanceClock(Duration.ofSeconds(10));
         timer.renewIfDue();
-        pass(Duration.ofSeconds(10));
+        advanceClock(Duration.ofSeconds(10));
         timer.renewIfDue();
 
         assertEquals(2, unit.armTimes().size());
     }
 
-    private void pass(Duration time) {
-        now.addAndGet(time.toNanos());
+    private void advanceClock(Duration duration) {
+        now.addAndGet(duration.toNanos());
     }
 }

@@ -48,54 +48,55 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Tests the order in which a member is stopped and brought back, and what prevents the stop. Lock and record are in a
- * real etcd. Unit, timer, journal and looks belong to the test: they record each call, and fail on demand.
+ * Tests the order of effects when a member is stopped and started, and the failures that prevent the stop. The lock and
+ * the record are in a real etcd. The unit, timer, store and observer are fakes that record each call and fail on
+ * demand.
  */
 @ExtendWith(SharedClusterExtension.class)
 final class RestartIT {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    private final URI etcd;
+    private final URI endpoint;
 
-    /** Does not advance unless a test does that. */
+    /** Advances only when a test advances it. */
     private final AtomicLong now = new AtomicLong();
 
-    /** The steps, in the order in which they were done. */
-    private final List<String> steps = new CopyOnWriteArrayList<>();
+    /** The recorded calls, in order. */
+    private final List<String> calls = new CopyOnWriteArrayList<>();
 
-    /** Each of these steps fails, once. */
-    private final Set<String> failing = ConcurrentHashMap.newKeySet();
+    /** The calls that fail the next time they are made. */
+    private final Set<String> failingCalls = ConcurrentHashMap.newKeySet();
 
-    /** What to run along with a step, once. */
-    private final Map<String, Runnable> beside = new ConcurrentHashMap<>();
+    /** Actions that run the next time a call is made. */
+    private final Map<String, Runnable> callActions = new ConcurrentHashMap<>();
 
-    private final TestedUnit unit = new TestedUnit();
+    private final ScriptedUnit unit = new ScriptedUnit();
 
     private boolean forksAtStart;
 
-    private Optional<DisruptionRecord.StoredDisruption> recordLeft = Optional.empty();
+    private Optional<DisruptionRecord.StoredDisruption> remainingRecord = Optional.empty();
 
     @TempDir
     private Path directory;
 
     RestartIT(LocalCluster cluster) {
-        this.etcd = cluster.endpoints().get(0);
+        this.endpoint = cluster.endpoints().get(0);
     }
 
-    /** Writing may take long on a bad disk, so it is done before the last look and after the start. */
+    /** Writes can be slow on a failing disk, so none happens between the final gate check and the start. */
     @Test
-    void betweenTheLastLookAndTheStartNothingIsWrittenAndTheRescueTimerIsArmed() throws Exception {
-        OperationView ended = restart();
+    void restart_writesNothingBetweenFinalCheckAndStart() throws Exception {
+        OperationView result = restart();
 
-        assertEquals(OperationState.SUCCEEDED, ended.state(), ended::toString);
+        assertEquals(OperationState.SUCCEEDED, result.state(), result::toString);
         assertEquals(
-                List.of("arm", "write stop", "look", "require armed", "stop", "start", "write start"),
-                steps.subList(steps.indexOf("arm"), steps.indexOf("write start") + 1));
+                List.of("arm", "write stop", "observe", "require armed", "stop", "start", "write start"),
+                calls.subList(calls.indexOf("arm"), calls.indexOf("write start") + 1));
         assertEquals(
-                List.of("write clear", "disarm", "write clear"),
-                steps.subList(steps.lastIndexOf("look") + 1, steps.size()));
-        assertEquals(Optional.empty(), recordLeft);
+                List.of("write cleanup", "disarm", "write cleanup"),
+                calls.subList(calls.lastIndexOf("observe") + 1, calls.size()));
+        assertEquals(Optional.empty(), remainingRecord);
     }
 
     @ParameterizedTest
@@ -104,220 +105,222 @@ final class RestartIT {
         "require armed, Cannot verify that the rescue timer is armed",
         "write stop, Nothing was stopped"
     })
-    void withoutTimerOrJournalNothingIsStopped(String failure, String words) throws Exception {
-        failing.add(failure);
+    void restart_timerOrCheckpointFails_stopsNothing(String failingCall, String expectedMessage) throws Exception {
+        failingCalls.add(failingCall);
 
-        assertGivenUp(restart(), words);
+        assertAborted(restart(), expectedMessage);
     }
 
     @Test
-    void whileATimerMayStartEtcdItIsNotStoppedToStayDown() throws Exception {
-        failing.add("disarm");
+    void stop_timerCannotBeDisarmed_stopsNothing() throws Exception {
+        failingCalls.add("disarm");
 
-        assertGivenUp(carryOut(OperationKind.STOP), "Nothing was stopped");
+        assertAborted(execute(OperationKind.STOP), "Nothing was stopped");
     }
 
-    /** The last look and the lock are valid only for a limited time. */
+    /** The final gate check and the lock both expire. */
     @ParameterizedTest
-    @CsvSource({"11, this host was paused", "30, the restart lock may have expired"})
-    void afterAMachineStoodStillNothingIsStopped(int seconds, String words) throws Exception {
-        beside.put(
+    @CsvSource({"11, this host was paused", "30, The restart lock may have expired"})
+    void restart_hostPausedAfterFinalCheck_stopsNothing(int seconds, String expectedMessage) throws Exception {
+        callActions.put(
                 "require armed", () -> now.addAndGet(Duration.ofSeconds(seconds).toNanos()));
 
-        assertGivenUp(restart(), words);
+        assertAborted(restart(), expectedMessage);
     }
 
     @Test
-    void onceSomebodyHasTakenTheRecordAwayNothingIsStopped() throws Exception {
-        beside.put("arm", () -> new Etcdctl(etcd).run("del", KEYS.disruption()));
+    void restart_recordRemovedExternally_stopsNothing() throws Exception {
+        callActions.put("arm", () -> new Etcdctl(endpoint).run("del", KEYS.disruption()));
 
-        assertGivenUp(restart(), "was removed, so other members");
+        assertAborted(restart(), "was removed, so other members");
     }
 
-    private void assertGivenUp(OperationView ended, String words) {
-        assertEquals(OperationState.FAILED, ended.state(), ended::toString);
-        assertTrue(ended.message().contains(words), ended.message());
-        assertFalse(steps.contains("stop"), steps.toString());
-        assertTrue(steps.contains("disarm"), steps.toString());
-        assertEquals(Optional.empty(), recordLeft);
+    private void assertAborted(OperationView result, String expectedMessage) {
+        assertEquals(OperationState.FAILED, result.state(), result::toString);
+        assertTrue(result.message().contains(expectedMessage), result.message());
+        assertFalse(calls.contains("stop"), calls.toString());
+        assertTrue(calls.contains("disarm"), calls.toString());
+        assertEquals(Optional.empty(), remainingRecord);
     }
 
     /** The supervisor may still have the stop in its queue, which a start cancels. */
     @Test
-    void aStopThatFailsIsTakenBackByAStart() throws Exception {
-        failing.add("stop");
+    void restart_stopFails_isRevertedByStart() throws Exception {
+        failingCalls.add("stop");
 
-        OperationView ended = restart();
+        OperationView result = restart();
 
-        assertEquals(OperationState.FAILED, ended.state(), ended::toString);
-        assertTrue(ended.message().contains("etcd could not be stopped and is still running"), ended.message());
+        assertEquals(OperationState.FAILED, result.state(), result::toString);
+        assertTrue(result.message().contains("etcd could not be stopped and is still running"), result.message());
         assertEquals(
-                List.of("stop", "start", "disarm"), steps.subList(steps.indexOf("stop"), steps.indexOf("disarm") + 1));
-        assertEquals(Optional.empty(), recordLeft);
+                List.of("stop", "start", "disarm"), calls.subList(calls.indexOf("stop"), calls.indexOf("disarm") + 1));
+        assertEquals(Optional.empty(), remainingRecord);
     }
 
     @Test
-    void onceEtcdIsDownItComesBackThoughNothingCanBeWritten() throws Exception {
-        failing.addAll(List.of("write start", "write verify"));
+    void restart_checkpointFailsAfterStop_stillStartsEtcd() throws Exception {
+        failingCalls.addAll(List.of("write start", "write verify"));
 
-        OperationView ended = restart();
+        OperationView result = restart();
 
-        assertEquals(OperationState.SUCCEEDED, ended.state(), ended::toString);
-        assertEquals(Set.of(), failing);
+        assertEquals(OperationState.SUCCEEDED, result.state(), result::toString);
+        assertEquals(Set.of(), failingCalls);
     }
 
-    /** If the agent dies in between, it must bring the member up and not keep it down. */
+    /** An agent that crashes between the two must start the member instead of keeping it down. */
     @Test
-    void thatAMemberIsNoLongerKeptDownIsWrittenBeforeItsStart() throws Exception {
-        OperationView ended = carryOut(OperationKind.STOP);
+    void start_writesCheckpointBeforeStartingEtcd() throws Exception {
+        OperationView result = execute(OperationKind.STOP);
 
-        assertEquals(OperationState.SUCCEEDED, ended.state(), ended::toString);
-        int written = steps.indexOf("write start");
-        assertEquals(List.of("write start", "start", "arm"), steps.subList(written, written + 3));
-        assertEquals(Optional.empty(), recordLeft);
+        assertEquals(OperationState.SUCCEEDED, result.state(), result::toString);
+        int writeIndex = calls.indexOf("write start");
+        assertEquals(List.of("write start", "start", "arm"), calls.subList(writeIndex, writeIndex + 3));
+        assertEquals(Optional.empty(), remainingRecord);
     }
 
     @ParameterizedTest
     @EnumSource(names = {"FORCE_NEW_CLUSTER", "CHECK_FAILED", "SETTINGS_REJECTED"})
-    void aNextStartThatGoesBadWhileTheRestartIsQueuedPreventsTheStop(PreflightFinding.Kind kind) throws Exception {
-        beside.put("write check", () -> unit.setPreflight(kind));
+    void restart_preflightFailsAfterAdmission_isRefused(PreflightFinding.Kind kind) throws Exception {
+        callActions.put("write check", () -> unit.setPreflight(kind));
 
-        OperationView ended = restart();
+        OperationView result = restart();
 
-        assertEquals(OperationState.REFUSED, ended.state(), ended::toString);
-        assertEquals(GateId.NEXT_START.wireName(), Gate.joinNames(ended.gates()));
-        assertFalse(steps.contains("stop"), steps.toString());
-        assertEquals(Optional.empty(), recordLeft);
+        assertEquals(OperationState.REFUSED, result.state(), result::toString);
+        assertEquals(GateId.NEXT_START.wireName(), Gate.joinNames(result.gates()));
+        assertFalse(calls.contains("stop"), calls.toString());
+        assertEquals(Optional.empty(), remainingRecord);
     }
 
     @Test
-    void aRebootLockNeedsASafeNextStart() throws Exception {
+    void rebootLock_preflightFails_isRefused() throws Exception {
         unit.setPreflight(PreflightFinding.Kind.NO_DATA);
 
-        assertEquals(OperationState.REFUSED, carryOut(OperationKind.REBOOT_LOCK).state());
+        assertEquals(OperationState.REFUSED, execute(OperationKind.REBOOT_LOCK).state());
     }
 
     @Test
-    void aStopOnlyWarnsAndTheStartIsRefused() throws Exception {
+    void stop_preflightFails_succeedsButStartIsRefused() throws Exception {
         unit.setPreflight(PreflightFinding.Kind.NO_DATA);
 
-        OperationView start = carryOut(OperationKind.STOP);
-        new Etcdctl(etcd).run("del", KEYS.disruption());
+        OperationView start = execute(OperationKind.STOP);
+        new Etcdctl(endpoint).run("del", KEYS.disruption());
 
         assertEquals(OperationKind.START, start.kind());
         assertEquals(OperationState.REFUSED, start.state());
         assertFalse(
-                steps.contains("start") || steps.contains("write start") || steps.contains("arm"), steps.toString());
-        assertTrue(recordLeft.isPresent());
+                calls.contains("start") || calls.contains("write start") || calls.contains("arm"), calls.toString());
+        assertTrue(remainingRecord.isPresent());
     }
 
     @Test
-    void aMemberThatComesBackAloneIsNotVerified() throws Exception {
+    void restart_memberFormsOwnCluster_failsVerification() throws Exception {
         forksAtStart = true;
 
-        OperationView ended = restart();
+        OperationView result = restart();
 
-        assertEquals(OperationState.FAILED, ended.state(), ended::toString);
-        assertTrue(StartGates.isMismatch(ended.gates()), ended::toString);
+        assertEquals(OperationState.FAILED, result.state(), result::toString);
+        assertTrue(StartGates.isMismatch(result.gates()), result::toString);
     }
 
-    /** Restarts the member, and returns the final state of the operation. */
     private OperationView restart() throws Exception {
-        return carryOut(OperationKind.RESTART);
+        return execute(OperationKind.RESTART);
     }
 
-    /** Carries out an operation. A stop is followed by the start that ends it. */
-    private OperationView carryOut(OperationKind kind) throws Exception {
+    /** Runs an operation and returns its result. A successful stop is followed by a start, whose result is returned. */
+    private OperationView execute(OperationKind kind) throws Exception {
         try (TestConnections connections = TestConnections.plain()) {
             Time time = new FakeTime(now::get);
-            TestEngine engine = new EngineFixture(connections, etcd, SOON)
-                    .newEngine(unit, () -> look(unit), new TestedJournal(), time);
+            TestEngine engine = new EngineFixture(connections, endpoint, TIMEOUT)
+                    .newEngine(unit, () -> observe(unit), new RecordingStore(), time);
             try (Operations operations = engine.newOperations(directory)) {
                 operations.start();
-                OperationView ended = carryOut(kind, operations);
-                if (kind == OperationKind.STOP && ended.state() == OperationState.SUCCEEDED) {
-                    ended = carryOut(OperationKind.START, operations);
+                OperationView result = execute(kind, operations);
+                if (kind == OperationKind.STOP && result.state() == OperationState.SUCCEEDED) {
+                    result = execute(OperationKind.START, operations);
                 }
-                recordLeft = engine.disruptionRecord().read();
-                return ended;
+                remainingRecord = engine.disruptionRecord().read();
+                return result;
             }
         }
     }
 
-    private OperationView carryOut(OperationKind kind, Operations operations) throws RequestRefusedException {
+    private OperationView execute(OperationKind kind, Operations operations) throws RequestRefusedException {
         String id = operations
                 .submit(request(kind), EngineFixture.REQUESTER, Duration.ZERO, Optional.empty())
                 .id();
         return Await.until(
                 "the " + kind.wireName() + " has ended",
-                SOON,
+                TIMEOUT,
                 () -> operations.events(id).view(),
                 view -> view.state() != OperationState.RUNNING);
     }
 
-    /** Records a step; returns false if it must fail. */
-    private boolean goesWell(String step) {
-        note(step);
-        return !failing.remove(step);
+    /** Records a call and returns false if it must fail. */
+    private boolean recordAndCheck(String call) {
+        recordCall(call);
+        return !failingCalls.remove(call);
     }
 
-    private void note(String step) {
-        steps.add(step);
-        Optional.ofNullable(beside.remove(step)).ifPresent(Runnable::run);
+    private void recordCall(String call) {
+        calls.add(call);
+        Optional.ofNullable(callActions.remove(call)).ifPresent(Runnable::run);
     }
 
-    /** Three healthy members with another one as the leader. The local member answers while its unit runs. */
-    private HealthObservation look(TestedUnit unit) {
-        note("look");
-        boolean forked = unit.run.get() > 1 && forksAtStart;
+    /**
+     * Observes three members, of which member 2 is the leader. The local member is reachable while its unit is running.
+     */
+    private HealthObservation observe(ScriptedUnit unit) {
+        recordCall("observe");
+        boolean forked = unit.invocation.get() > 1 && forksAtStart;
         if (forked) {
             now.addAndGet(Duration.ofSeconds(1).toNanos());
         }
-        ClusterFixture seen = (forked ? ClusterFixture.of(1) : ClusterFixture.withLeader(3, 2))
+        ClusterFixture cluster = (forked ? ClusterFixture.of(1) : ClusterFixture.withLeader(3, 2))
                 .observedAt(now.get())
                 .unit(Optional.of(unit.state()));
-        return (unit.running ? seen : seen.unreachable(1)).observation();
+        return (unit.running ? cluster : cluster.unreachable(1)).observation();
     }
 
-    private final class TestedJournal implements OperationStore {
+    private final class RecordingStore implements OperationStore {
 
-        private final OperationStore file = OperationStore.of(new AtomicFile(directory.resolve("journal.json")));
+        private final OperationStore delegate = OperationStore.of(new AtomicFile(directory.resolve("operation.json")));
 
         @Override
         public Optional<OperationCheckpoint> read() throws OperationStoreException {
-            return file.read();
+            return delegate.read();
         }
 
         @Override
-        public void write(OperationCheckpoint entry) throws OperationStoreException {
-            if (!goesWell("write " + entry.phase().wireName())) {
-                throw new OperationStoreException("the disk is full", new IOException("a test"));
+        public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
+            if (!recordAndCheck("write " + checkpoint.phase().wireName())) {
+                throw new OperationStoreException("No space left on device", new IOException("injected failure"));
             }
-            file.write(entry);
+            delegate.write(checkpoint);
         }
     }
 
-    private final class TestedUnit extends FakeUnit implements RescueTimer {
+    private final class ScriptedUnit extends FakeUnit implements RescueTimer {
 
         private volatile boolean running = true;
-        private final AtomicInteger run = new AtomicInteger(1);
+        private final AtomicInteger invocation = new AtomicInteger(1);
 
         @Override
         public UnitState state() {
-            return state(running ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE, "run-" + run.get());
+            return state(
+                    running ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE, "run-" + invocation.get());
         }
 
         @Override
-        public void stop(Duration deadline) throws UnitException {
-            take("stop");
+        public void stop(Duration timeout) throws UnitException {
+            invoke("stop");
             running = false;
         }
 
         @Override
         public void start() throws UnitException {
-            take("start");
+            invoke("start");
             if (!running) {
-                run.incrementAndGet();
+                invocation.incrementAndGet();
                 running = true;
             }
         }
@@ -329,27 +332,27 @@ final class RestartIT {
 
         @Override
         public void arm() throws UnitException {
-            take("arm");
+            invoke("arm");
         }
 
         @Override
         public void requireArmed() throws UnitException {
-            take("require armed");
+            invoke("require armed");
         }
 
         @Override
         public void disarm() throws UnitException {
-            take("disarm");
+            invoke("disarm");
         }
 
         @Override
         public String description() {
-            return "a timer of a test";
+            return "fake timer";
         }
 
-        private void take(String step) throws UnitException {
-            if (!goesWell(step)) {
-                throw new UnitException("the supervisor refuses");
+        private void invoke(String call) throws UnitException {
+            if (!recordAndCheck(call)) {
+                throw new UnitException("injected failure");
             }
         }
     }
