@@ -62,13 +62,4 @@ public enum OperationKind implements WireEnum {
             case START, DEFRAGMENT, CLEAR_ALARM, RECOVER, REBUILD -> "Nothing was changed.";
         };
     }
-
-    /** What to say if it ends before its point of no return. */
-    public String nothingDone() {
-        return switch (this) {
-            case RESTART, STOP, REBOOT_LOCK -> "nothing was stopped";
-            case START, DEFRAGMENT, CLEAR_ALARM -> "nothing was done";
-            case RECOVER, REBUILD -> "nothing was changed";
-        };
-    }
 }

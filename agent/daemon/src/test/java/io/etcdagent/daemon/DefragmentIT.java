@@ -93,7 +93,8 @@ final class DefragmentIT {
 
         OperationView result = agent.awaitResult(operationId);
         assertEquals(OperationState.REFUSED, result.state(), result.message());
-        assertTrue(result.message().contains("nothing was done: blocked by "), result.message());
+        assertEquals("Defragmentation refused. Nothing was changed.", result.message());
+        assertTrue(result.gates().stream().anyMatch(gate -> !gate.passed()), result::toString);
         assertEquals(null, agent.client().lock().disruption());
         peer.runToSuccess(OperationKind.START);
     }

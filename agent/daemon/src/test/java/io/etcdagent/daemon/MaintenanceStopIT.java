@@ -43,7 +43,7 @@ final class MaintenanceStopIT {
         String stopId = agent.runToSuccess(OperationKind.STOP).id();
         assertEquals(Optional.empty(), agent.etcd());
         restartAgent();
-        agent.awaitPendingWork("kept down on purpose");
+        agent.awaitPendingWork("has been stopped for maintenance");
         assertEquals(Optional.empty(), agent.etcd());
 
         DisruptionView record = peer.client().lock().disruption();
@@ -52,17 +52,22 @@ final class MaintenanceStopIT {
         assertEquals(Phase.HOOK, record.phase());
 
         // Refused rather than queued, because a restart long after the request would surprise the operator.
-        assertRefused(() -> peer.submit(OperationKind.RESTART), "is stopped for maintenance");
+        AgentProblemException refusal =
+                assertThrows(AgentProblemException.class, () -> peer.submit(OperationKind.RESTART));
+        assertEquals(409, refusal.problem().status());
+        assertTrue(
+                refusal.gates().stream().anyMatch(gate -> gate.evidence().contains("is stopped for maintenance")),
+                refusal.gates()::toString);
         assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
         assertRefused(() -> unlock(agent, "another", true), "not to another");
-        assertRefused(() -> unlock(agent, stopId, false), "start it again with: etcd-agentctl start");
-        assertRefused(() -> unlock(peer, stopId, false), "run this on");
+        assertRefused(() -> unlock(agent, stopId, false), "To start the member: etcd-agentctl start");
+        assertRefused(() -> unlock(peer, stopId, false), "Only the agent of");
         assertNull(unlock(peer, stopId, true).disruption());
         assertEquals(Optional.empty(), agent.etcd());
 
         agent.runToSuccess(OperationKind.START);
         assertTrue(agent.etcd().isPresent());
-        assertRefused(() -> unlock(agent, stopId, false), "there is no disruption record");
+        assertRefused(() -> unlock(agent, stopId, false), "There is no disruption record");
     }
 
     /** A reboot or package upgrade can start the member. Here, an agent that has lost its checkpoint does. */
@@ -74,7 +79,7 @@ final class MaintenanceStopIT {
         Files.move(checkpointFile, checkpointFile.resolveSibling("operation.json.aside"), REPLACE_EXISTING);
         agent.start();
 
-        agent.awaitPendingWork("somebody else started it");
+        agent.awaitPendingWork("started outside the agent");
         assertTrue(agent.etcd().isPresent());
         assertNotNull(peer.client().lock().disruption());
 
@@ -88,7 +93,7 @@ final class MaintenanceStopIT {
         // A package upgrade before the reboot restarts the agent.
         restartAgent();
 
-        agent.awaitPendingWork("ready for a reboot of its host");
+        agent.awaitPendingWork("has held the reboot lock");
         assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl reboot-lock release");
         assertRefused(() -> unlock(agent, operationId, false), "reboot-lock release");
         assertNotNull(peer.client().lock().disruption());

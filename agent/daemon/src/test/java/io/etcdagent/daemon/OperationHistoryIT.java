@@ -103,7 +103,7 @@ final class OperationHistoryIT {
         assertNotEquals(oldPid, agent.etcd().orElseThrow().pid());
         Await.until(
                 "the record is removed", TIMEOUT, () -> agent.client().lock().disruption() == null);
-        agent.awaitPendingWork("the journal " + checkpointFile + " cannot be read");
+        agent.awaitPendingWork("Cannot read the checkpoint " + checkpointFile);
         for (OperationKind kind : OperationKind.values()) {
             AgentProblemException refusal = assertThrows(AgentProblemException.class, () -> agent.submit(kind));
             assertTrue(
@@ -124,7 +124,7 @@ final class OperationHistoryIT {
                 events.stream().map(OperationEvent::sequence).toList());
         OperationView result = events.get(events.size() - 1).operation();
         assertEquals(OperationState.FAILED, result.state(), result.message());
-        assertTrue(result.message().contains("the result could not be saved"), result.message());
+        assertTrue(result.message().contains("its result is unknown"), result.message());
     }
 
     /** A FIFO without a reader simulates a hanging disk: every write to it blocks. */

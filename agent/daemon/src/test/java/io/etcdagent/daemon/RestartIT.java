@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -80,7 +81,9 @@ final class RestartIT {
         OperationView result = agent.awaitResult(id);
 
         assertEquals(OperationState.REFUSED, result.state(), result.message());
-        assertTrue(result.message().contains("others-healthy"), result.message());
+        assertTrue(
+                result.gates().stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY) && !gate.passed()),
+                result::toString);
         double initialRefusals = refusalCount(agent);
         for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT)) {
             assertRefusalNames(peer, () -> agent.submit(kind));
@@ -105,7 +108,7 @@ final class RestartIT {
                 refusal.gates().stream().map(GateView::name).anyMatch("others-healthy"::equals),
                 refusal.gates().toString());
         assertTrue(
-                refusal.problem().detail().contains(peer.name()),
-                refusal.problem().detail());
+                refusal.gates().stream().anyMatch(gate -> gate.evidence().contains(peer.name())),
+                refusal.gates().toString());
     }
 }

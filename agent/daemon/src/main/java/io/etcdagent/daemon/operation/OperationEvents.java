@@ -69,7 +69,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 memberName,
                 OperationState.RUNNING,
                 Phase.QUEUE,
-                "accepted",
+                "request accepted",
                 checkpoint.requestedBy(),
                 checkpoint.reason(),
                 time.timestamp(),

@@ -38,14 +38,6 @@ public record OperationResult(
         return new OperationResult(state, notice, List.of(), false, null, false);
     }
 
-    public static OperationResult of(OperationState state, String summary, List<GateView> gates) {
-        return of(state, summary).withGates(gates);
-    }
-
-    public static OperationResult unfinished(String summary, List<GateView> gates) {
-        return unfinished(Notice.of(summary)).withGates(gates);
-    }
-
     /** Returns a failure that leaves work for {@link CrashRecovery}. */
     public static OperationResult unfinished(Notice notice) {
         return new OperationResult(OperationState.FAILED, notice, List.of(), true, null, false);

@@ -139,10 +139,6 @@ public final class OperationRun {
         return gateTimeout;
     }
 
-    public String nothingDone() {
-        return request.kind().nothingDone();
-    }
-
     public Time time() {
         return time;
     }

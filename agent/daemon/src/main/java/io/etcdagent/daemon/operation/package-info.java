@@ -1,26 +1,24 @@
 /**
- * The operations on this node's member, one at a time. After a restart, the agent finishes what its earlier process
- * left.
+ * The operation engine: runs operations on the local member one at a time, and completes interrupted ones after an agent
+ * restart.
  *
- * <p>To follow a restart, read in this order:
+ * <p>To follow a restart, read these classes in order:
  *
  * <ol>
- *   <li>{@link RestartOperation}: the whole procedure, in one method;
- *   <li>{@link SafeStop}: its steps from the queue for the lock to the stop, which other operations take too;
- *   <li>{@link MemberStart}: the start, the start gates, and the end of the disruption record;
- *   <li>{@link OperationRun}: the progress of an operation, as kept in the journal, in the record and for its
- *       followers;
- *   <li>{@link Operations}: which requests are accepted, and the thread that carries them out;
- *   <li>{@link CrashRecovery}: what that thread does in between, case by case.
+ *   <li>{@link RestartOperation}: the whole procedure in one method;
+ *   <li>{@link SafeStop}: the steps from the restart lock to the stop, shared with other operations;
+ *   <li>{@link MemberLifecycle} and {@link MemberStart}: the start, the verification and the cleanup;
+ *   <li>{@link OperationRun}: how progress is recorded in the checkpoint, the disruption record and the events;
+ *   <li>{@link Operations}: request admission and the worker thread;
+ *   <li>{@link CrashRecovery}: what the worker thread does between operations.
  * </ol>
  *
- * <p>One operation has several forms. What was requested is the message of the API,
- * {@link io.etcdagent.protocol.OperationRequest}. The {@link OperationCheckpoint} is what the next process of this agent must
- * know to finish it. {@link OperationEvents} report its progress to its followers, and {@link OperationHistory} keeps
- * them on disk. {@link Dependencies} is the rest of the agent, as operations see it.
+ * <p>An {@link io.etcdagent.protocol.OperationRequest} describes what was requested, and an {@link OperationCheckpoint}
+ * holds what a restarted agent needs to complete it. {@link OperationEvents} publishes the progress, and
+ * {@link OperationHistory} persists it.
  *
- * <p>This package is the engine, with the procedures for restart, stop, start and the reboot lock. The packages
- * {@code replace} and {@code maintenance} add theirs by implementing {@link Procedure}. The engine depends on neither.
+ * <p>The subpackages {@code replace} (recover, rebuild) and {@code maintenance} (defragment, NOSPACE) plug in through
+ * {@link Procedure}. The engine does not depend on them.
  */
 @NullMarked
 package io.etcdagent.daemon.operation;
