@@ -81,7 +81,7 @@ class MemberQueryIT {
         assertEquals(3, response.list().orElseThrow().members().size());
         awaitResponse(
                 Optional.empty(),
-                candidate -> candidate.statusFailure().orElse("").startsWith("unix:///run/etcd.sock: "),
+                candidate -> candidate.statusFailure().orElse("").endsWith("(unix:///run/etcd.sock)"),
                 socketUrl);
     }
 
