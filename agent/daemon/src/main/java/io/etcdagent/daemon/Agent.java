@@ -223,7 +223,7 @@ final class Agent implements AutoCloseable {
         return StatusLine.of(
                 healthApi.health(),
                 core.operations().current(),
-                core.operations().pendingWork().message().orElse(""));
+                core.operations().pendingWork().message());
     }
 
     /** Returns a message if the member at the local endpoint is not the one in etcd's configuration. */

@@ -215,8 +215,8 @@ public final class DataDirectory {
         if (!Files.exists(root)) {
             return 0;
         }
-        try (Stream<Path> total = Files.walk(root.toRealPath())) {
-            return total.map(Path::toFile)
+        try (Stream<Path> paths = Files.walk(root.toRealPath())) {
+            return paths.map(Path::toFile)
                     .filter(File::isFile)
                     .mapToLong(File::length)
                     .sum();

@@ -27,7 +27,7 @@ public final class StatusLine {
      *
      * @param pendingWork a description of the work left by a previous operation, if any
      */
-    public static String of(HealthReport health, Optional<OperationView> operation, String pendingWork) {
+    public static String of(HealthReport health, Optional<OperationView> operation, Optional<String> pendingWork) {
         List<String> parts = new ArrayList<>();
         if (operation.isPresent()) {
             // Omit the health, which is a few seconds old and may predate the stop of etcd.
@@ -35,9 +35,7 @@ public final class StatusLine {
             parts.add(running.kind().wireName() + " of " + running.memberName() + " " + running.memberId() + ": "
                     + running.phase().wireName() + ": " + running.message());
         } else {
-            if (!pendingWork.isEmpty()) {
-                parts.add(pendingWork);
-            }
+            pendingWork.ifPresent(parts::add);
             RolloutView rollout = health.rollout();
             if (rollout != null) {
                 parts.add("rollout: " + truncate(rollout.message(), MAX_REASON_LENGTH));

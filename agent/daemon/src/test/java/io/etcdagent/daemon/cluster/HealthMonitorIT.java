@@ -178,7 +178,7 @@ class HealthMonitorIT {
     void refresh_unitUnreadable_stillReportsCluster() throws Exception {
         // Use a fake, because a real unit fails like this only if systemd is broken.
         EtcdUnit unreadableUnit = new FakeUnit(() -> {
-            throw new UnitException("systemctl did not answer within 5 s");
+            throw new UnitException("systemctl timed out after 5 s");
         });
         try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unreadableUnit, LONG_INTERVAL)) {
@@ -188,7 +188,7 @@ class HealthMonitorIT {
                     TIMEOUT,
                     () -> {
                         assertEquals(
-                                Optional.of("systemctl did not answer within 5 s"),
+                                Optional.of("systemctl timed out after 5 s"),
                                 monitor.refresh(TIMEOUT).unitFailure().map(UnitException::getMessage));
                         return monitor.report(AdditionalReasons.NONE).cluster().verdict();
                     },

@@ -70,7 +70,11 @@ class UnitInvocationTest {
                 withOperation("agent restart, observed after the stop", atStop, A_RUNNING, A_STOPPED, null),
                 withOperation("agent restart, observed after the start", restarted, A_RUNNING, B_RUNNING, null),
                 withOperation(
-                        "agent restart, observed after both steps separately", restarted, A_STOPPED, B_RUNNING, null),
+                        "agent restart, observed while down and after the start",
+                        restarted,
+                        A_STOPPED,
+                        B_RUNNING,
+                        null),
                 withOperation("maintenance stop", stopped, A_RUNNING, A_STOPPED, null),
                 withOperation("manual start during maintenance", stopped, A_STOPPED, B_RUNNING, RESTARTED),
                 withOperation("manual start and stop during maintenance", stopped, B_RUNNING, B_STOPPED, STOPPED),
@@ -158,12 +162,12 @@ class UnitInvocationTest {
     }
 
     /** Returns a restart of invocation A. */
-    private static LastOperation restart(OperationState stateDirectory, Phase phase) {
-        return operation(OperationKind.RESTART, stateDirectory, phase, "A");
+    private static LastOperation restart(OperationState state, Phase phase) {
+        return operation(OperationKind.RESTART, state, phase, "A");
     }
 
     private static LastOperation operation(
-            OperationKind kind, OperationState stateDirectory, Phase phase, @Nullable String stoppedInvocation) {
-        return new LastOperation("op-1", kind, stateDirectory, phase, Optional.ofNullable(stoppedInvocation));
+            OperationKind kind, OperationState state, Phase phase, @Nullable String stoppedInvocation) {
+        return new LastOperation("op-1", kind, state, phase, Optional.ofNullable(stoppedInvocation));
     }
 }

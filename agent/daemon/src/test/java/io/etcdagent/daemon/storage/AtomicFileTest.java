@@ -47,7 +47,7 @@ class AtomicFileTest {
     @Test
     void write_partialTemporaryFile_isIgnoredAndReplaced() throws IOException {
         file().write("complete");
-        Files.writeString(directory.resolve("state.json.new"), "partially written conte");
+        Files.writeString(directory.resolve("state.json.new"), "partial content");
 
         assertEquals(Optional.of("complete"), file().read());
 

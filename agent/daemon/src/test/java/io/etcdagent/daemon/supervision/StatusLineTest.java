@@ -52,14 +52,14 @@ class StatusLineTest {
 
         assertEquals(
                 "restart of etcd-1 7c37f7dc10558fae: verify: waiting for settled",
-                StatusLine.of(healthy, Optional.of(operation), "pending cleanup"));
+                StatusLine.of(healthy, Optional.of(operation), Optional.of("pending cleanup")));
     }
 
     @Test
     void of_pendingWork_comesFirstOnOneLine() {
         assertEquals(
                 "node1 is stopped READY=1; healthy; etcd.service active",
-                StatusLine.of(healthy, Optional.empty(), "node1 is stopped\nREADY=1"));
+                StatusLine.of(healthy, Optional.empty(), Optional.of("node1 is stopped\nREADY=1")));
     }
 
     @Test
@@ -71,7 +71,7 @@ class StatusLineTest {
 
     @Test
     void of_longLine_truncatesLine() {
-        String line = StatusLine.of(healthy, Optional.empty(), "x".repeat(1000));
+        String line = StatusLine.of(healthy, Optional.empty(), Optional.of("x".repeat(1000)));
 
         assertEquals(240, line.length());
         assertTrue(line.endsWith("..."));
@@ -96,7 +96,7 @@ class StatusLineTest {
     }
 
     private static String line(HealthReport health) {
-        return StatusLine.of(health, Optional.empty(), "");
+        return StatusLine.of(health, Optional.empty(), Optional.empty());
     }
 
     private static HealthReport report(Verdict verdict, String state, String subState, String... reasons) {
