@@ -50,7 +50,7 @@ class DiskSpaceReportsIT {
     void update_diskFillsDuringAlarm_withdrawsReport(@TempDir Path stateDirectory) throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(1);
                 TestConnections connections = TestConnections.plain();
-                TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
+                TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 RawStubs stubs = new RawStubs(cluster.member(0).clientUrl())) {
             EtcdConnection member = connections.to(cluster.member(0));
             ClusterView view = Await.until(

@@ -69,21 +69,21 @@ class HealthChecksTest {
                 of(Check.PROGRAM_REPLACED, node(), OK, "matches the one on disk"),
                 of(
                         Check.PROGRAM_REPLACED,
-                        node().program("/usr/bin/etcd (deleted)"),
+                        node().executable("/usr/bin/etcd (deleted)"),
                         WARNING,
                         "/usr/bin/etcd was replaced after etcd started"),
                 of(
                         Check.QUOTA_USE,
-                        node().backend(1, 1700 * MIB, 1600 * MIB),
+                        node().dbSize(1, 1700 * MIB, 1600 * MIB),
                         WARNING,
                         "1.7 GiB of a 2.0 GiB quota (83%, threshold 80%)"),
                 of(
                         Check.QUOTA_USE,
-                        node().backend(1, 1950 * MIB, 1600 * MIB),
+                        node().dbSize(1, 1950 * MIB, 1600 * MIB),
                         CRITICAL,
                         "etcd-agentctl defragment --cluster"),
                 // Only a remote member's database is nearly full.
-                of(Check.QUOTA_USE, node().backend(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
+                of(Check.QUOTA_USE, node().dbSize(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
                 of(Check.QUOTA_USE, node().quota(-1), OK, "This member has no quota."),
                 of(Check.QUOTA_USE, node().withoutMetrics(), UNKNOWN, "timed out"));
     }
@@ -153,13 +153,13 @@ class HealthChecksTest {
         return Stream.of(
                 of(
                         Check.FRAGMENTATION,
-                        node().backend(2, 400 * MIB, 100 * MIB),
+                        node().dbSize(2, 400 * MIB, 100 * MIB),
                         WARNING,
                         "75% on m2 (8000000000000002): 300.0 MiB of 400.0 MiB"),
-                of(Check.FRAGMENTATION, node().backend(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
-                of(Check.FRAGMENTATION, node().backend(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
+                of(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
+                of(Check.FRAGMENTATION, node().dbSize(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
                 // etcd 3.3 reports a size in use of 0.
-                of(Check.FRAGMENTATION, node().backend(2, 400 * MIB, 0), OK, "No member reports"),
+                of(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 0), OK, "No member reports"),
                 of(Check.RAFT_LAG, node().applied(2, 5000, 4000), OK, "1000 entries"),
                 of(Check.RAFT_LAG, node().applied(2, 5000, 3999), WARNING, "1001 entries, on m2 (8000000000000002)"),
                 // Learners are excluded.

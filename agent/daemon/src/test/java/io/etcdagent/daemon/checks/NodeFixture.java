@@ -41,13 +41,13 @@ final class NodeFixture {
 
     NodeFixture() {
         for (int number = 1; number <= 3; number++) {
-            backend(number, 20 * MIB, 15 * MIB);
+            dbSize(number, 20 * MIB, 15 * MIB);
         }
         disk(1000 * MIB, 500 * MIB);
     }
 
     /** Sets a member's database size and size in use. */
-    NodeFixture backend(int number, long size, long inUse) {
+    NodeFixture dbSize(int number, long size, long inUse) {
         cluster.dbSize(number, size, inUse);
         return this;
     }
@@ -133,7 +133,7 @@ final class NodeFixture {
         return this;
     }
 
-    NodeFixture program(String path) {
+    NodeFixture executable(String path) {
         process = new ProcessStats(path, process.openFiles(), process.maxOpenFiles());
         return this;
     }

@@ -33,7 +33,7 @@ class ClusterMismatchIT {
 
     @Test
     void observe_etcdStartedWithOtherData_reportsMismatchUntilFixed(LocalCluster cluster) throws Exception {
-        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory)) {
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory)) {
             ClusterView before = observer.awaitConfirmedView(TIMEOUT);
             String cachedMembers = readCacheFile();
             EtcdProcess local = cluster.member(0);

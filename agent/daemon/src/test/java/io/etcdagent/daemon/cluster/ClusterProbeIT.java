@@ -37,11 +37,11 @@ class ClusterProbeIT {
 
     @Test
     void observe_healthyCluster_reportsAllMembersOnFirstProbe(LocalCluster cluster) throws Exception {
-        ClusterView view = awaitHealthyFirstProbe(() -> TestObserver.member(cluster.member(0), newStateDirectory()));
+        ClusterView view = awaitHealthyFirstProbe(() -> TestObserver.forMember(cluster.member(0), newStateDirectory()));
 
         assertHealthy(cluster, view);
         assertEquals(Duration.ZERO, view.listAge());
-        try (TestObserver observer = TestObserver.member(cluster.member(0), newStateDirectory())) {
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), newStateDirectory())) {
             observer.awaitConfirmedView(TIMEOUT);
             assertEquals(Duration.ZERO, observer.awaitConfirmedView(TIMEOUT).listAge(), "second probe");
         }
@@ -68,7 +68,7 @@ class ClusterProbeIT {
     void observeRoutine_healthy_makesOneCallAndDetectsFailure(LocalCluster cluster) throws Exception {
         EtcdProcess follower = cluster.followers().get(0);
         EtcdProcess victim = cluster.followers().get(1);
-        try (TestObserver observer = TestObserver.member(cluster.leader(), stateDirectory)) {
+        try (TestObserver observer = TestObserver.forMember(cluster.leader(), stateDirectory)) {
             observer.awaitConfirmedView(TIMEOUT);
             Await.until(
                     "a routine probe makes one call",
@@ -103,7 +103,7 @@ class ClusterProbeIT {
 
     @Test
     void observe_noQuorum_listsAllMembersAsStaleInTime(LocalCluster cluster) throws Exception {
-        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory)) {
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory)) {
             observer.awaitConfirmedView(TIMEOUT);
             cluster.member(1).kill();
             cluster.member(2).kill();
@@ -129,8 +129,8 @@ class ClusterProbeIT {
     @Test
     void observe_hungMember_reportsOtherMembersInTime(LocalCluster cluster) throws Exception {
         EtcdProcess hung = cluster.followers().get(0);
-        try (TestObserver localObserver = TestObserver.member(hung, newStateDirectory());
-                TestObserver remoteObserver = TestObserver.member(cluster.leader(), newStateDirectory())) {
+        try (TestObserver localObserver = TestObserver.forMember(hung, newStateDirectory());
+                TestObserver remoteObserver = TestObserver.forMember(cluster.leader(), newStateDirectory())) {
             MemberId id = localObserver.awaitConfirmedView(TIMEOUT).localId().orElseThrow();
             remoteObserver.awaitConfirmedView(TIMEOUT);
             hung.pause();
@@ -157,13 +157,13 @@ class ClusterProbeIT {
     void observe_localMemberDeadAtStartup_usesCachedMemberList(LocalCluster cluster) throws Exception {
         EtcdProcess local = cluster.followers().get(0);
         MemberId id;
-        try (TestObserver firstAgent = TestObserver.member(local, stateDirectory)) {
+        try (TestObserver firstAgent = TestObserver.forMember(local, stateDirectory)) {
             id = firstAgent.awaitConfirmedView(TIMEOUT).localId().orElseThrow();
         }
         local.kill();
         cluster.awaitHealthy(TIMEOUT);
 
-        try (TestObserver restartedAgent = TestObserver.member(local, stateDirectory)) {
+        try (TestObserver restartedAgent = TestObserver.forMember(local, stateDirectory)) {
             ClusterView view = awaitSingleReason(restartedAgent::observe);
 
             assertEquals(Optional.of(id), view.localId());
@@ -172,7 +172,7 @@ class ClusterProbeIT {
             assertEquals(Verdict.DEGRADED, TestObserver.report(view).cluster().verdict());
         }
 
-        try (TestObserver newAgent = TestObserver.member(local, newStateDirectory())) {
+        try (TestObserver newAgent = TestObserver.forMember(local, newStateDirectory())) {
             ClusterView view = newAgent.observe();
             assertEquals(Optional.empty(), view.members());
             assertEquals(Optional.empty(), view.localId());

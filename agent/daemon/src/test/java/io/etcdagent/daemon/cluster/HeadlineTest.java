@@ -26,9 +26,9 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** Verifies that the most severe finding is reported first. */
 class HeadlineTest {
 
-    private static final ClusterId OTHER = new ClusterId(0xbad);
-    private static final List<OtherCluster> STRAY = List.of(
-            new OtherCluster(Observations.endpoint(3), new MemberList(OTHER, List.of(member(9, "default", false)))));
+    private static final ClusterId OTHER_CLUSTER_ID = new ClusterId(0xbad);
+    private static final List<OtherCluster> STRAY_CLUSTERS = List.of(new OtherCluster(
+            Observations.endpoint(3), new MemberList(OTHER_CLUSTER_ID, List.of(member(9, "default", false)))));
 
     static Stream<ClusterFixture> lesserFindings() {
         return Stream.of(
@@ -37,13 +37,13 @@ class HeadlineTest {
                 ClusterFixture.of(3).learner(4).version(2, "3.5.0"),
                 ClusterFixture.withFailedLocalMember(3),
                 ClusterFixture.withLeader(3, 2).removed(1),
-                ClusterFixture.withLeader(3, 2).servedBy(id(9), OTHER));
+                ClusterFixture.withLeader(3, 2).servedBy(id(9), OTHER_CLUSTER_ID));
     }
 
     @ParameterizedTest
     @MethodSource("lesserFindings")
     void headline_splitBrain_ranksFirst(ClusterFixture sample) {
-        ClusterView view = sample.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY);
+        ClusterView view = sample.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY_CLUSTERS);
 
         assertTrue(view.isSplit());
         assertHeadline(

@@ -63,7 +63,7 @@ class HealthMonitorIT {
     @Test
     void refresh_etcdStoppedExternally_reportsExternalChange() throws Exception {
         EtcdProcess member = cluster.member(0);
-        try (TestObserver observer = TestObserver.member(member, stateDirectory);
+        try (TestObserver observer = TestObserver.forMember(member, stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL)) {
             monitor.start();
             Await.until(
@@ -118,7 +118,7 @@ class HealthMonitorIT {
                     0);
         });
         ExecutorService executor = Executors.newSingleThreadExecutor();
-        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, slowUnit, LONG_INTERVAL)) {
             monitor.start();
             assertTrue(started.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
@@ -141,7 +141,7 @@ class HealthMonitorIT {
 
     @Test
     void refresh_notStartedOrClosed_throwsWithReason() throws Exception {
-        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory)) {
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory)) {
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
             assertEquals(
                     Verdict.UNAVAILABLE,
@@ -165,7 +165,7 @@ class HealthMonitorIT {
 
     @Test
     void start_checksPeriodically() throws Exception {
-        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), Duration.ofMillis(10))) {
             monitor.start();
             HealthObservation first = monitor.refresh(TIMEOUT);
@@ -180,7 +180,7 @@ class HealthMonitorIT {
         EtcdUnit unreadableUnit = new FakeUnit(() -> {
             throw new UnitException("systemctl timed out after 5 s");
         });
-        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unreadableUnit, LONG_INTERVAL)) {
             monitor.start();
             Await.until(
@@ -208,7 +208,7 @@ class HealthMonitorIT {
             }
             return unitState(cluster.member(0));
         });
-        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, failingUnit, LONG_INTERVAL)) {
             monitor.start();
             HealthCheckException e = assertThrows(HealthCheckException.class, () -> monitor.refresh(TIMEOUT));
@@ -224,7 +224,7 @@ class HealthMonitorIT {
     void close_duringCheck_stopsThread() throws Exception {
         EtcdProcess member = cluster.member(0);
         member.pause();
-        try (TestObserver observer = TestObserver.member(member, stateDirectory)) {
+        try (TestObserver observer = TestObserver.forMember(member, stateDirectory)) {
             // Agents from other tests may be running in this JVM.
             Set<Thread> existingThreads = Thread.getAllStackTraces().keySet();
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
@@ -249,7 +249,7 @@ class HealthMonitorIT {
     @Test
     void refreshForDisplay_processAlive_doesNotQueryUnit() throws Exception {
         AtomicInteger queryCount = new AtomicInteger();
-        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
+        try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(queryCount), LONG_INTERVAL)) {
             monitor.start();
             monitor.refresh(TIMEOUT);

@@ -52,7 +52,7 @@ class LivenessIT {
             List<Liveness> expected =
                     List.of(Liveness.DEAD, Liveness.ALIVE, Liveness.ALIVE, Liveness.UNKNOWN, Liveness.UNKNOWN);
 
-            try (TestObserver observer = TestObserver.member(cluster.member(0), directory)) {
+            try (TestObserver observer = TestObserver.forMember(cluster.member(0), directory)) {
                 Await.until(
                         "each member is classified",
                         TIMEOUT,
@@ -66,7 +66,7 @@ class LivenessIT {
     void liveness_failedHandshake_isAlive() throws Exception {
         try (LocalCluster cluster = LocalCluster.tls(1)) {
             try (TestObserver observer =
-                    TestObserver.member(cluster.member(0), TestConnections.tls(cluster), directory)) {
+                    TestObserver.forMember(cluster.member(0), TestConnections.tls(cluster), directory)) {
                 observer.awaitConfirmedView(TIMEOUT);
             }
             TestCertificates otherCa = TestCertificates.create(directory.resolve("other-ca"));
@@ -79,7 +79,7 @@ class LivenessIT {
 
     private void assertAlive(EtcdProcess member, Path ca, IssuedCertificate client, TlsFailure reason) {
         TlsFiles files = new TlsFiles(ca, Optional.of(client.certificate()), Optional.of(client.key()));
-        try (TestObserver observer = TestObserver.member(member, TestConnections.tls(files), directory)) {
+        try (TestObserver observer = TestObserver.forMember(member, TestConnections.tls(files), directory)) {
             ClusterView view = Await.until(
                     "the handshake fails",
                     TIMEOUT,

@@ -42,7 +42,7 @@ class MemberQueryIT {
 
     @BeforeEach
     void connect() {
-        observer = TestObserver.member(cluster.member(0), stateDirectory);
+        observer = TestObserver.forMember(cluster.member(0), stateDirectory);
     }
 
     @AfterEach

@@ -48,7 +48,7 @@ class NewConnectionProbeIT {
     void apply_replacedCertificates_detectsHandshakeFailures() throws Exception {
         try (LocalCluster cluster = LocalCluster.tls(2);
                 TestObserver observer =
-                        TestObserver.member(cluster.member(0), TestConnections.tls(cluster), directory)) {
+                        TestObserver.forMember(cluster.member(0), TestConnections.tls(cluster), directory)) {
             EtcdProcess peer = cluster.member(1);
             TestCertificates oldCa = cluster.certificates();
             observer.awaitConfirmedView(TIMEOUT);

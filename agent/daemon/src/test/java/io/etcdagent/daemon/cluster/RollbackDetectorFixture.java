@@ -51,7 +51,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
             Path directory) {
         this.member = member;
         this.logOffset = logAvailable ? 0 : Long.MAX_VALUE;
-        observer = TestObserver.member(endpointMember, directory);
+        observer = TestObserver.forMember(endpointMember, directory);
         etcd = new EtcdFailover(
                 () -> endpoints.stream().<EtcdConnection>map(connections::get).toList(),
                 Duration.ofSeconds(2),

@@ -37,12 +37,12 @@ public final class TestObserver implements AutoCloseable {
                 BootstrapPeers.NONE);
     }
 
-    public static TestObserver member(EtcdProcess member, Path stateDirectory) {
+    public static TestObserver forMember(EtcdProcess member, Path stateDirectory) {
         return new TestObserver(TestConnections.plain(), member, stateDirectory);
     }
 
     /** Creates an observer that takes ownership of the connections. */
-    public static TestObserver member(EtcdProcess member, EtcdConnections connections, Path stateDirectory) {
+    public static TestObserver forMember(EtcdProcess member, EtcdConnections connections, Path stateDirectory) {
         return new TestObserver(connections, member, stateDirectory);
     }
 

@@ -57,7 +57,7 @@ final class FaultyCluster implements AutoCloseable {
         this.healthyMember = cluster.leader();
         EtcdProcess member = healthyMembers(healthyMember).get(0);
         this.faultyMember = new FaultyMember(member, directory);
-        this.observer = TestObserver.member(member, connections, faultyMember.stateDirectory());
+        this.observer = TestObserver.forMember(member, connections, faultyMember.stateDirectory());
         // The agent must know its member before it breaks.
         observeCluster();
         member.stop();
