@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Verifies that the cached cluster is kept when a member of another cluster takes over the local endpoint. */
 @ExtendWith(DisruptibleClusterExtension.class)
-class ClusterMismatchIT {
+class ClusterProbeMismatchIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
@@ -38,7 +38,7 @@ class ClusterMismatchIT {
             String cachedMembers = readCacheFile();
             EtcdProcess local = cluster.member(0);
             local.stop();
-            try (UnrelatedCluster impostor = UnrelatedCluster.startAtAddressOf(local, otherDirectory)) {
+            try (UnrelatedCluster unrelated = UnrelatedCluster.startAtAddressOf(local, otherDirectory)) {
                 ClusterView view = Await.until(
                         "the mismatch is detected and the other members have a quorum",
                         TIMEOUT,
@@ -46,13 +46,13 @@ class ClusterMismatchIT {
                         candidate -> !candidate.isListStale()
                                 && candidate.clusterMismatch().isPresent());
 
-                assertEquals(Optional.of(expectedMismatch(before, impostor)), view.clusterMismatch());
+                assertEquals(Optional.of(expectedMismatch(before, unrelated)), view.clusterMismatch());
                 assertEquals(before.localId(), view.localId());
                 assertEquals(before.members(), view.members());
                 assertEquals(
                         List.of("etcd1 (" + before.localId().orElseThrow().hex() + ") is unreachable: member "
-                                + impostor.memberId().hex() + " of another cluster ("
-                                + impostor.clusterId().hex() + ") responds at the local endpoint."),
+                                + unrelated.memberId().hex() + " of another cluster ("
+                                + unrelated.clusterId().hex() + ") responds at the local endpoint."),
                         TestObserver.report(view).cluster().reasons());
                 assertEquals(cachedMembers, readCacheFile());
             }
@@ -67,10 +67,10 @@ class ClusterMismatchIT {
         }
     }
 
-    private ClusterMismatch expectedMismatch(ClusterView before, UnrelatedCluster impostor) {
+    private ClusterMismatch expectedMismatch(ClusterView before, UnrelatedCluster unrelated) {
         ClusterId clusterId = before.members().orElseThrow().clusterId();
         return new ClusterMismatch(
-                clusterId, impostor.memberId(), impostor.clusterId(), stateDirectory.resolve("members.json"));
+                clusterId, unrelated.memberId(), unrelated.clusterId(), stateDirectory.resolve("members.json"));
     }
 
     private String readCacheFile() throws Exception {
