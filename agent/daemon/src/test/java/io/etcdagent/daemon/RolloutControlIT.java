@@ -82,7 +82,8 @@ final class RolloutControlIT {
                     "the operation is canceled",
                     TIMEOUT,
                     log::lines,
-                    lines -> lines.toString().contains("rollout " + rollout.id() + " is paused: operation"));
+                    lines -> lines.toString()
+                            .contains("before the stop, because rollout " + rollout.id() + " is paused"));
         }
         points.disarm();
         RolloutMemberView member =
@@ -114,6 +115,7 @@ final class RolloutControlIT {
         RolloutPause pause = view.pause();
         return view.state() == RolloutState.PAUSED
                 && pause.reason().equals("change freeze")
+                && pause.pausedBy() != null
                 && !pause.pausedBy().isEmpty();
     }
 
@@ -136,7 +138,7 @@ final class RolloutControlIT {
 
         assertEquals(RolloutState.ABORTED, aborted.state());
         assertTrue(aborted.message().contains("postponed"), aborted.message());
-        assertRefused(() -> first.client().resumeRollout(change(null)), "was aborted");
+        assertRefused(() -> first.client().resumeRollout(change(null)), "has already ended (aborted)");
         assertEquals(List.of(first.name()), observer.stoppedMembers());
     }
 
