@@ -29,7 +29,7 @@ public final class SystemdNotifier {
     /**
      * The notification settings that systemd passed to this process (sd_notify(3), sd_watchdog_enabled(3)).
      *
-     * @param socket a path, or {@code @} followed by an abstract name. Empty if systemd is not listening
+     * @param socket a path, or an abstract socket name prefixed with an at sign. Empty if systemd is not listening
      * @param watchdog the watchdog timeout, or empty if the watchdog is disabled
      */
     public record Environment(Optional<String> socket, Optional<Duration> watchdog) {
@@ -58,7 +58,7 @@ public final class SystemdNotifier {
 
     /**
      * Creates a notifier.
-     *     * @param socket a path, or {@code @} followed by the name of an abstract socket
+     *     * @param socket a path, or an abstract socket name prefixed with an at sign
      * @param eventLoopGroup an epoll group owned by the caller. If it stalls, nothing is sent, which correctly triggers
      * the watchdog
      */
