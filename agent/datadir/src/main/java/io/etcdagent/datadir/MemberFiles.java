@@ -49,9 +49,14 @@ public record MemberFiles(Path wal, Path snap) {
         return new MemberFiles(directory, directory.toAbsolutePath().normalize().resolveSibling("snap"));
     }
 
-    /** Returns the path of the database file in a data directory. */
+    /** Returns the directory that contains the database file and the snapshots. */
+    public static Path snapDirectory(Path dataDirectory) {
+        return dataDirectory.resolve("member/snap");
+    }
+
+    /** Returns the bbolt database file in a data directory. */
     public static Path databaseFile(Path dataDirectory) {
-        return dataDirectory.resolve("member/snap/db");
+        return snapDirectory(dataDirectory).resolve("db");
     }
 
     private static Path requireDirectory(Path directory) throws IOException {

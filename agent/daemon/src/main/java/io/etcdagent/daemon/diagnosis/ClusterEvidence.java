@@ -8,7 +8,7 @@ import io.etcdagent.daemon.etcd.TlsFailure;
 import java.util.List;
 import java.util.Optional;
 
-/** The findings about the whole cluster that lead a health report, with the same advice. */
+/** Conditions on the cluster as a whole. The health report shows the same findings and advice. */
 final class ClusterEvidence {
 
     private ClusterEvidence() {}

@@ -18,18 +18,18 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** Compares the evidence with the catalogue of failures. Makes no requests. */
+/** Matches the evidence against the {@link FailureCatalog}. Performs no I/O. */
 final class Diagnosis {
 
     /**
-     * A failure that applies.
+     * A failure that matches the evidence.
      *
-     * @param line the line of etcd's log that shows it, shortened
-     * @param results its proof if it is proven; otherwise what it needs besides the line
+     * @param line the truncated log line that indicates the failure
+     * @param results the results of the proof if {@code proven}, otherwise those of the preconditions
      */
     private record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
 
-        /** A line alone may be about the data of another member. */
+        /** An unconfirmed log line may refer to the data of another member. */
         boolean forbidsStart() {
             return failure.kind() == Kind.DATA && (proven || failure.recovery() == RecoveryAdvice.RECOMMENDED);
         }
@@ -51,12 +51,12 @@ final class Diagnosis {
         List<Match> matches = new ArrayList<>();
         List<RuledOutView> ruledOut = new ArrayList<>();
         for (Failure failure : FailureCatalog.ALL) {
-            if (evaluate(failure.exclusions(), evidence).stream().anyMatch(ConditionResult::met)) {
+            if (evaluate(failure.exclusions(), evidence).stream().anyMatch(ConditionResult::isMet)) {
                 continue;
             }
             Optional<String> line = Optional.ofNullable(loggedLines.get(failure.id()));
             List<ConditionResult> proof = evaluate(failure.proof(), evidence);
-            if (!proof.isEmpty() && proof.stream().allMatch(ConditionResult::met)) {
+            if (!proof.isEmpty() && proof.stream().allMatch(ConditionResult::isMet)) {
                 boolean quotesExit = failure.kind() == Kind.EXIT || failure.kind() == Kind.FALLBACK;
                 matches.add(new Match(
                         failure,
@@ -70,7 +70,7 @@ final class Diagnosis {
                 Optional<String> contradiction = evidence.change()
                         .map(FileChange::describe)
                         .or(() -> preconditions.stream()
-                                .filter(ConditionResult::unmet)
+                                .filter(ConditionResult::isUnmet)
                                 .map(ConditionResult::message)
                                 .findFirst());
                 if (contradiction.isPresent()) {
@@ -86,14 +86,13 @@ final class Diagnosis {
                 .toList();
         boolean canStart = relevant.stream().noneMatch(Match::forbidsStart);
         String memberStatus = evidence.notServing().message();
+        String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
         return new DiagnosisReport(
                 evidence.localId().map(MemberId::hex).orElse(""),
                 memberName(evidence),
                 evidence.node().host(),
-                evidence.notServing().unmet(),
-                evidence.describeUnit().equals(memberStatus)
-                        ? memberStatus
-                        : evidence.describeUnit() + " " + memberStatus,
+                evidence.notServing().isUnmet(),
+                summary,
                 relevant.stream()
                         .map(match -> toView(match, canStart, evidence))
                         .toList(),
@@ -105,12 +104,12 @@ final class Diagnosis {
 
     private static boolean isRedundant(Match candidate, List<Match> matches, Evidence evidence) {
         return switch (candidate.failure().kind()) {
-            // An operator who stopped the member may have replaced its data since etcd logged anything about it.
+            // An operator who stopped the member may have replaced its data since the line was logged.
             case UNIT_STATE ->
                 matches.stream()
                         .anyMatch(match -> match.forbidsStart()
                                 && (match.proven() || candidate.failure().severity() != Severity.FATAL));
-            // What is wrong with the data cannot explain an exit before etcd opened it.
+            // A data problem cannot explain an exit before etcd opened the data.
             case FALLBACK -> {
                 boolean beforeDataOpened = evidence.invocationLog().stage() == InvocationLog.Stage.CONFIGURING;
                 yield matches.stream()
@@ -130,10 +129,10 @@ final class Diagnosis {
                 .orElse("");
     }
 
-    /** The newest line that mentions a failure, by the failure's id. */
-    private static Map<DiagnosisId, String> findLoggedFailures(InvocationLog run) {
+    /** Returns the latest log line for each failure that the log mentions. */
+    private static Map<DiagnosisId, String> findLoggedFailures(InvocationLog invocation) {
         Map<DiagnosisId, String> loggedLines = new EnumMap<>(DiagnosisId.class);
-        for (String line : run.linesSinceMembershipChange()) {
+        for (String line : invocation.linesSinceMembershipChange()) {
             FailureCatalog.findMention(line)
                     .ifPresent(mention -> loggedLines.put(
                             mention.failure().id(), EtcdLog.truncate(line, mention.from(), mention.to())));
@@ -147,30 +146,34 @@ final class Diagnosis {
                 .toList();
     }
 
-    /** @param canStart whether nothing shows that the member's data is unusable */
+    /**
+     * Renders a match for the report.
+     *
+     * @param canStart whether a start may be suggested, which is the case unless the data was found to be unusable
+     */
     private static FindingView toView(Match match, boolean canStart, Evidence evidence) {
         Failure failure = match.failure();
         List<String> reasons = new ArrayList<>();
-        if (!failure.explanation().isEmpty()) {
+        if (failure.explanation() != null) {
             reasons.add(evidence.expand(failure.explanation()));
         }
         match.results()
-                .forEach(outcome -> reasons.add(outcome.met() ? outcome.message() : "Not known: " + outcome.message()));
-        List<String> next = new ArrayList<>();
-        failure.advice().forEach(advice -> next.addAll(advice.steps(evidence)));
-        String avoid = failure.warning();
+                .forEach(result -> reasons.add(result.isMet() ? result.message() : "Unconfirmed: " + result.message()));
+        List<String> steps = new ArrayList<>();
+        failure.advice().forEach(advice -> steps.addAll(advice.steps(evidence)));
+        String warning = failure.warning();
         if (failure.thenStart() && canStart) {
-            next.add(NextSteps.start(evidence));
+            steps.add(NextSteps.start(evidence));
         } else if (failure.thenStart()) {
-            avoid = "Fix this before you replace the member, or the new one fails too. Do not start etcd.";
+            warning = "Do not start etcd. Fix this before you replace the member, or the new member will fail too.";
         }
         RecoveryAdvice recovery = failure.recovery();
         if (recovery == RecoveryAdvice.RECOMMENDED) {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
             boolean aheadOfCluster = DiskEvidence.isAheadOfCluster(evidence);
-            next.addAll(aheadOfCluster ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
-            // No agent replaces a member unless everything that the diagnosis needs was seen to hold.
-            recovery = !aheadOfCluster && match.results().stream().allMatch(ConditionResult::met)
+            steps.addAll(aheadOfCluster ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
+            // A replacement is recommended only if every condition is confirmed.
+            recovery = !aheadOfCluster && match.results().stream().allMatch(ConditionResult::isMet)
                     ? recovery
                     : RecoveryAdvice.OPERATOR_DECISION;
         }
@@ -179,8 +182,8 @@ final class Diagnosis {
                 evidence.expand(failure.description()),
                 match.line().orElse(null),
                 List.copyOf(reasons),
-                next.stream().map(evidence::expand).toList(),
-                evidence.expand(avoid),
+                steps.stream().map(evidence::expand).toList(),
+                evidence.expand(warning),
                 recovery);
     }
 }

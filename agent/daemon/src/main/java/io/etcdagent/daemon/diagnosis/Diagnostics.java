@@ -24,15 +24,13 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 
-/** Gathers everything that can show why the local member is down or unhealthy, and explains it. Thread-safe. */
+/** Collects evidence about the local member and diagnoses why it is down or unhealthy. Thread-safe. */
 public final class Diagnostics implements Supplier<DiagnosisReport> {
 
-    /** A Go program that crashes prints 200 lines after the cause; a rejected peer causes hundreds a second. */
+    /** A Go crash prints about 200 lines after the cause, and a rejected peer causes hundreds per second. */
     private static final int MAX_LOG_LINES = 2000;
 
-    /**
-     * Longer than a supervisor waits before it restarts etcd, and etcd then runs until it fails in the same way again.
-     */
+    /** Exceeds systemd's restart delay plus the time that etcd needs to fail again. */
     private static final Duration MAX_RESTART_AGE = Duration.ofMinutes(1);
 
     private final NodeIdentity node;
@@ -44,12 +42,12 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     private final Supplier<Map<MemberId, Mark>> highWaterMarks;
 
     /**
-     * Makes no requests yet.
+     * Creates an instance without performing any I/O.
      *
-     * @param observer returns a check that starts after the call, or an empty one if there can be none
+     * @param observer returns a fresh observation, or an empty one if none can be made
      * @param localMember returns etcd's current settings
-     * @param lastOperation returns this agent's newest operation
-     * @param highWaterMarks returns how far each member's log certainly reached
+     * @param lastOperation returns the latest operation of this agent
+     * @param highWaterMarks returns the log position that each member is known to have reached
      */
     public Diagnostics(
             NodeIdentity node,
@@ -69,35 +67,35 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     }
 
     /**
-     * Makes a diagnosis now. This takes as long as a health check, two calls of the journal and one of systemctl. If
-     * the member is down, reading its WAL takes up to a few more seconds, and after a crash so does its backend file.
+     * Diagnoses the member. Blocks for one health check, two journalctl calls and one systemctl call. If the member is
+     * down, reading the WAL takes up to a few more seconds, as does checking the database file after a crash.
      */
     @Override
     public DiagnosisReport get() {
         return diagnose(observer.get());
     }
 
-    /** Like {@link #get}, but based on a health check that was made just now. */
+    /** Diagnoses the member based on a fresh observation. */
     public DiagnosisReport diagnose(HealthObservation observation) {
         List<String> skippedChecks = new ArrayList<>();
         Optional<LocalMember> member = localMember.get();
         if (member.isEmpty()) {
-            skippedChecks.add(
-                    "etcd's configuration, and so its data directory, is not known; see: etcd-agent --check-config");
+            skippedChecks.add("Cannot determine etcd's settings and data directory. Run: etcd-agent --check-config");
         }
         if (observation.unit().isEmpty()) {
-            skippedChecks.add("The unit: " + observation.unitFailureMessage());
+            skippedChecks.add("Cannot read the unit state: " + observation.unitFailureMessage());
         }
-        boolean down = observation.unit().filter(state -> state.mainPid() == 0).isPresent();
+        UnitState unitState = observation.unit().orElse(null);
+        boolean down = unitState != null && unitState.mainPid() == 0;
         EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);
         if (!down && member.isPresent()) {
             log = dropStaleCertificateErrors(log, member.get());
         }
-        InvocationLog run = log.relevantInvocation();
-        Optional<FileChange> change = down && !run.lines().isEmpty()
-                ? findChangeAfterExit(run, observation.unit().flatMap(UnitState::since), member, skippedChecks)
+        InvocationLog invocation = log.relevantInvocation();
+        Optional<FileChange> change = down && !invocation.lines().isEmpty()
+                ? findChangeAfterExit(invocation, observation.unit().flatMap(UnitState::since), member, skippedChecks)
                 : Optional.empty();
-        boolean checkDatabase = change.isEmpty() && isUnexplainedCrash(run);
+        boolean checkDatabase = change.isEmpty() && isUnexplainedCrash(invocation);
         Optional<DiskEvidence> disk = member.map(config -> diskReader.read(config, down, checkDatabase));
         disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
         return Diagnosis.of(new Evidence(
@@ -112,52 +110,60 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
                 skippedChecks));
     }
 
-    private static boolean isUnexplainedCrash(InvocationLog run) {
-        return run.hasCrashed()
-                && run.stage() != InvocationLog.Stage.CONFIGURING
-                && run.exitLine().flatMap(FailureCatalog::findMention).isEmpty();
+    private static boolean isUnexplainedCrash(InvocationLog invocation) {
+        return invocation.hasCrashed()
+                && invocation.stage() != InvocationLog.Stage.CONFIGURING
+                && invocation.exitLine().flatMap(FailureCatalog::findMention).isEmpty();
     }
 
     /**
-     * The settings, program or data that changed after etcd exited, so that its next start may end differently.
+     * Returns the latest change to the settings, binary or data after etcd exited. Such a change may have fixed the
+     * failure.
      *
-     * @param downSince when the unit reached its state, in whole seconds
+     * @param downSince when the unit entered its current state, truncated to seconds
      */
     private Optional<FileChange> findChangeAfterExit(
-            InvocationLog run, Optional<Instant> downSince, Optional<LocalMember> member, List<String> skippedChecks) {
+            InvocationLog invocation,
+            Optional<Instant> downSince,
+            Optional<LocalMember> member,
+            List<String> skippedChecks) {
         Optional<Instant> exitedAt = downSince.map(since -> since.plusSeconds(1));
         Optional<Instant> failedAt =
-                run.exitLine().flatMap(InvocationLog::parseTimestamp).or(() -> exitedAt);
+                invocation.exitLine().flatMap(InvocationLog::parseTimestamp).or(() -> exitedAt);
         List<Path> settings = new ArrayList<>(member.map(Diagnostics::tlsFiles).orElse(List.of()));
         try {
             settings.addAll(unit.settingsFiles());
         } catch (UnitException e) {
-            skippedChecks.add("Whether etcd's settings have changed: " + e.getMessage());
+            skippedChecks.add("Cannot determine whether etcd's settings have changed: " + e.getMessage());
         }
         member.flatMap(LocalMember::logFile).ifPresent(settings::remove);
-        // etcd itself writes to its data until its process ends.
+        // etcd writes to its data until the process exits.
         return findChangeAfter(failedAt, settings)
                 .or(() -> findChangeAfter(
                         exitedAt, member.map(DiskReader::dataFiles).orElse(List.of())));
     }
 
-    private static Optional<FileChange> findChangeAfter(Optional<Instant> time, List<Path> files) {
-        return time.flatMap(
-                limit -> FileChange.latest(files).filter(change -> change.time().isAfter(limit)));
+    private static Optional<FileChange> findChangeAfter(Optional<Instant> cutoff, List<Path> files) {
+        return cutoff.flatMap(
+                time -> FileChange.latest(files).filter(change -> change.time().isAfter(time)));
     }
 
-    /** Certificates are the only files that a running etcd reloads. Errors that still apply are logged again. */
+    /** Certificates are the only files that a running etcd reloads. Errors that still apply will be logged again. */
     private static EtcdLog dropStaleCertificateErrors(EtcdLog log, LocalMember member) {
-        return FileChange.latest(tlsFiles(member))
-                .filter(change -> log.relevantInvocation().stage() != InvocationLog.Stage.LOADING_DATA)
-                .map(change -> new EtcdLog(
-                        log.current().stream()
-                                .filter(line -> InvocationLog.parseTimestamp(line)
-                                        .filter(time -> time.isBefore(change.time()))
-                                        .isEmpty())
-                                .toList(),
-                        log.previous()))
-                .orElse(log);
+        FileChange change = FileChange.latest(tlsFiles(member)).orElse(null);
+        if (change == null || log.relevantInvocation().stage() == InvocationLog.Stage.LOADING_DATA) {
+            return log;
+        }
+        List<String> lines = log.current().stream()
+                .filter(line -> !isLoggedBefore(line, change.time()))
+                .toList();
+        return new EtcdLog(lines, log.previous());
+    }
+
+    private static boolean isLoggedBefore(String line, Instant cutoff) {
+        return InvocationLog.parseTimestamp(line)
+                .map(time -> time.isBefore(cutoff))
+                .orElse(false);
     }
 
     private static List<Path> tlsFiles(LocalMember member) {
@@ -167,42 +173,40 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
         return Stream.concat(member.certificateFiles().stream(), keys).toList();
     }
 
-    /** etcd may write its log to a file ({@code --log-outputs}), and then its supervisor has hardly any of it. */
+    /** Reads the journal and, if etcd logs to a file ({@code --log-outputs}), that file. */
     private EtcdLog readLog(HealthObservation observation, Optional<Path> logFile, List<String> skippedChecks) {
-        List<String> run = new ArrayList<>();
-        List<String> previousRun = List.of();
+        List<String> current = new ArrayList<>();
+        List<String> previous = List.of();
         if (logFile.isPresent()) {
             try {
-                run.addAll(InvocationLog.fromLatest(LogTail.read(logFile.get(), MAX_LOG_LINES))
+                current.addAll(InvocationLog.fromLatest(LogTail.read(logFile.get(), MAX_LOG_LINES))
                         .lines());
             } catch (IOException e) {
-                skippedChecks.add("etcd's log is in " + logFile.get() + ", which this agent cannot read: " + e);
+                skippedChecks.add("Cannot read etcd's log file " + logFile.get() + ": " + e);
             }
         }
         try {
-            run.addAll(unit.invocationLog(MAX_LOG_LINES));
-            // A run that has ended speaks for itself.
-            if (observation
-                    .unit()
-                    .filter(state -> isRecentlyAutoRestarted(state, observation.observedAt()))
-                    .filter(state -> state.mainPid() != 0 || run.isEmpty())
-                    .isPresent()) {
-                previousRun = EtcdLog.previousInvocationLines(unit.logTail(MAX_LOG_LINES));
+            current.addAll(unit.invocationLog(MAX_LOG_LINES));
+            UnitState state = observation.unit().orElse(null);
+
+            // An invocation that has exited has logged its own error.
+            if (state != null
+                    && isRecentlyAutoRestarted(state, observation.observedAt())
+                    && (state.mainPid() != 0 || current.isEmpty())) {
+                previous = EtcdLog.previousInvocationLines(unit.logTail(MAX_LOG_LINES));
             }
         } catch (UnitException e) {
-            skippedChecks.add("etcd's log: " + e.getMessage());
+            skippedChecks.add("Cannot read etcd's log: " + e.getMessage());
         }
-        return new EtcdLog(run, previousRun);
+        return new EtcdLog(current, previous);
     }
 
     /**
-     * Whether the supervisor restarted etcd so recently that etcd may not have failed again yet, and nobody has stopped
-     * it since.
+     * Returns whether systemd restarted etcd too recently for it to have failed again, and it was not stopped since.
      */
     private static boolean isRecentlyAutoRestarted(UnitState state, Instant now) {
-        boolean recent = state.since()
-                .filter(since -> Duration.between(since, now).compareTo(MAX_RESTART_AGE) < 0)
-                .isPresent();
+        boolean recent = state.since().isPresent()
+                && Duration.between(state.since().get(), now).compareTo(MAX_RESTART_AGE) < 0;
         return state.restarts() > 0 && recent && state.activeState() != ActiveState.INACTIVE;
     }
 }

@@ -21,16 +21,15 @@ import java.util.function.Function;
 import java.util.function.Predicate;
 
 /**
- * The local member's data on the disk, and the conditions of failures that depend on it.
+ * The state of the local member's data on disk, and the conditions that depend on it.
  *
- * @param walDirectory where etcd looks for its write-ahead log; that may be another disk ({@code --wal-dir})
- * @param segments how many files that log has
- * @param databaseExists whether the backend file, {@code member/snap/db}, exists
- * @param snapshotIndex the index of the newest snapshot, according to its name; empty if there is none
- * @param freeBytes the bytes that are still available to etcd's user; empty if that is unknown
- * @param wal a summary of the log; empty while etcd is running, or if the log could not be read
- * @param walError why the log could not be read, in a sentence; empty if it was read or did not have to be
- * @param databaseCorruption the first damage in the backend file; empty if it is sound or was not checked
+ * @param walDirectory the WAL directory, which may be on another disk ({@code --wal-dir})
+ * @param segments the number of WAL segments
+ * @param snapshotIndex the index in the file name of the latest snapshot; empty if there is no snapshot
+ * @param freeBytes the bytes available to etcd's user; empty if unknown
+ * @param wal a summary of the WAL; empty while etcd is running or if the WAL is unreadable
+ * @param walError the reason why the WAL could not be read
+ * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
  */
 record DiskEvidence(
         Path directory,
@@ -47,34 +46,32 @@ record DiskEvidence(
     enum DirectoryState {
         MISSING,
         EMPTY,
-        /** This agent may not read the directory. It runs as etcd's own user, so etcd most likely may not either. */
+        /** The agent runs as etcd's user, so etcd most likely cannot read the directory either. */
         UNREADABLE,
         NOT_EMPTY
     }
 
-    /** The space that etcd reserves for a segment of its log (server/storage/wal/wal.go, SegmentSizeBytes). */
+    /** The space that etcd preallocates for a WAL segment (SegmentSizeBytes in server/storage/wal/wal.go). */
     private static final long SEGMENT_BYTES = 64_000_000;
 
     private static ConditionResult evaluate(Evidence evidence, Function<DiskEvidence, ConditionResult> condition) {
         return evidence.disk()
                 .map(condition)
-                .orElseGet(() -> ConditionResult.unknown("etcd's data directory is not known."));
+                .orElseGet(() -> ConditionResult.unknown("Cannot determine etcd's data directory."));
     }
 
-    /** The contents of the directory, in a sentence. */
     private String describe() {
         return directory
                 + switch (state) {
                     case MISSING -> " does not exist.";
                     case EMPTY -> " is empty.";
-                    case UNREADABLE -> " cannot be read by this agent, which runs as etcd's user.";
+                    case UNREADABLE -> " is not readable by etcd's user.";
                     case NOT_EMPTY ->
-                        " holds " + (databaseExists ? "a" : "no")
-                                + " backend file and "
+                        " contains " + (databaseExists ? "a" : "no") + " database file and "
                                 + (snapshotIndex.isPresent()
                                         ? "a snapshot at index " + snapshotIndex.getAsLong()
                                         : "no snapshot")
-                                + ", and " + walDirectory + " holds " + (segments == 0 ? "no" : segments)
+                                + ". " + walDirectory + " contains " + (segments == 0 ? "no" : segments)
                                 + " WAL files.";
                 };
     }
@@ -88,32 +85,30 @@ record DiskEvidence(
     }
 
     /**
-     * Without a WAL, etcd bootstraps, whatever else is in its data directory. A WAL on another disk does not count if it
-     * is all that is left.
+     * Without a WAL, etcd bootstraps regardless of the other files. A WAL on a separate disk does not count if the data
+     * directory is empty.
      */
     static ConditionResult dataPresent(Evidence evidence) {
         return testContents(evidence, DiskEvidence::hasData);
     }
 
     private boolean hasData() {
-        // A member that is started without its data leaves an empty log behind.
-        boolean emptyWal = snapshotIndex.isEmpty()
-                && wal.filter(summary -> summary.startable() && summary.lastIndexAtStart() == 0)
-                        .isPresent();
+        // A member that was started without its data leaves an empty WAL behind.
+        boolean emptyWal =
+                snapshotIndex.isEmpty() && wal.isPresent() && wal.get().startable() && !hasWalEntries();
         return segments > 0
                 && !emptyWal
                 && (walDirectory.startsWith(directory) || databaseExists || snapshotIndex.isPresent());
     }
 
-    /** Nothing on the disk contradicts a line that says that the member has no data. */
+    private boolean hasWalEntries() {
+        return wal.isPresent() && wal.get().lastIndexAtStart() != 0;
+    }
+
+    /** Met if the disk does not contradict a log line that reports missing data. */
     static ConditionResult noHistory(Evidence evidence) {
         return testContents(
-                evidence,
-                disk -> !disk.hasData()
-                        || (disk.snapshotIndex.isEmpty()
-                                && disk.wal
-                                        .filter(summary -> summary.lastIndexAtStart() != 0)
-                                        .isEmpty()));
+                evidence, disk -> !disk.hasData() || (disk.snapshotIndex.isEmpty() && !disk.hasWalEntries()));
     }
 
     static ConditionResult directoryMissing(Evidence evidence) {
@@ -132,14 +127,12 @@ record DiskEvidence(
         return evaluate(
                 evidence,
                 disk -> disk.freeBytes.isEmpty()
-                        ? ConditionResult.unknown("The free space at " + disk.directory + " is not known.")
+                        ? ConditionResult.unknown("Cannot determine the free space at " + disk.directory + ".")
                         : ConditionResult.of(
                                 disk.freeBytes.getAsLong() < SEGMENT_BYTES,
                                 disk.directory + " has " + disk.freeBytes.getAsLong() / 1_000_000
-                                        + " MB free; a new segment of the log alone takes 64 MB."));
+                                        + " MB free; a new WAL segment needs 64 MB."));
     }
-
-    // --- What the log says ---
 
     private static ConditionResult proveFromWal(Evidence evidence, Function<WalSummary, Optional<String>> proof) {
         return ConditionResult.proven(evidence.disk().flatMap(DiskEvidence::wal).flatMap(proof));
@@ -147,22 +140,18 @@ record DiskEvidence(
 
     static ConditionResult walCorrupt(Evidence evidence) {
         return findWalCorruption(
-                evidence,
-                "is damaged",
-                List.of(Kind.TRUNCATED, Kind.CHECKSUM, Kind.MALFORMED, Kind.CHAIN, Kind.METADATA));
+                evidence, "corrupt", List.of(Kind.TRUNCATED, Kind.CHECKSUM, Kind.MALFORMED, Kind.CHAIN, Kind.METADATA));
     }
 
     static ConditionResult walIncomplete(Evidence evidence) {
-        return findWalCorruption(evidence, "is incomplete", List.of(Kind.SEGMENT_MISSING, Kind.MISSING_START));
+        return findWalCorruption(evidence, "incomplete", List.of(Kind.SEGMENT_MISSING, Kind.MISSING_START));
     }
 
     static ConditionResult walInconsistent(Evidence evidence) {
-        return findWalCorruption(evidence, "contradicts itself", List.of(Kind.COMMIT_BEYOND_END));
+        return findWalCorruption(evidence, "inconsistent", List.of(Kind.COMMIT_BEYOND_END));
     }
 
-    /**
-     * Considers only damage that keeps etcd from starting. etcd itself repairs the incomplete end that a crash leaves.
-     */
+    /** Considers only corruption that prevents a start. etcd itself repairs a torn write at the end of the WAL. */
     private static ConditionResult findWalCorruption(Evidence evidence, String description, List<Kind> kinds) {
         return proveFromWal(
                 evidence,
@@ -170,29 +159,28 @@ record DiskEvidence(
                         .filter(corruption -> corruption.etcdAction() == WalCorruption.EtcdAction.REFUSE
                                 && kinds.contains(corruption.kind()))
                         .findFirst()
-                        .map(corruption -> "Its log on the disk " + description + ": " + corruption + "."));
+                        .map(corruption -> "The WAL is " + description + ": " + corruption + "."));
     }
 
-    /** The member that the log belongs to; empty if the log is from another cluster. */
+    /** Returns the member that owns the WAL, or empty if the WAL belongs to another cluster. */
     Optional<MemberId> walOwner(ClusterView cluster) {
+        ClusterId clusterId = cluster.members().map(MemberList::clusterId).orElse(null);
         return wal.flatMap(WalSummary::identity)
-                .filter(owner -> cluster.members()
-                        .filter(list -> list.clusterId().equals(new ClusterId(owner.clusterId())))
-                        .isPresent())
+                .filter(owner -> new ClusterId(owner.clusterId()).equals(clusterId))
                 .map(owner -> new MemberId(owner.memberId()));
     }
 
     static ConditionResult memberIdMismatch(Evidence evidence) {
         return ConditionResult.proven(evidence.disk()
                 .flatMap(disk -> disk.walOwner(evidence.cluster()))
-                .filter(owner -> !evidence.localId().equals(Optional.of(owner)))
-                .map(owner -> "The log on the disk belongs to member "
+                .filter(owner -> !evidence.isLocal(owner))
+                .map(owner -> "The WAL belongs to member "
                         + evidence.cluster().label(owner)
                         + ", but this node should run "
                         + evidence.localLabel() + "."));
     }
 
-    /** Judged by the member that answers here, or by the log. */
+    /** Checks the cluster ID of the member at the local endpoint, or else the one in the WAL. */
     static ConditionResult clusterIdMismatch(Evidence evidence) {
         Optional<ClusterMismatch> mismatch = evidence.cluster().clusterMismatch();
         return mismatch.isPresent()
@@ -204,16 +192,17 @@ record DiskEvidence(
                                 .flatMap(clusterId -> evidence.cluster()
                                         .members()
                                         .filter(list -> !list.clusterId().equals(clusterId))
-                                        .map(list -> "The log on the disk belongs to cluster " + clusterId
-                                                + ", but the cluster that answers is " + list.clusterId() + ".")));
+                                        .map(list -> "The WAL belongs to cluster " + clusterId
+                                                + ", but the responding members belong to cluster " + list.clusterId()
+                                                + ".")));
     }
 
-    /** The data here is another cluster's, and the recorded cluster goes on without this member. */
+    /** Met if the local data belongs to another cluster while the recorded cluster has a quorum without this member. */
     static ConditionResult stray(Evidence evidence) {
-        return evidence.quorumWithoutMember().met() ? clusterIdMismatch(evidence) : evidence.quorumWithoutMember();
+        return evidence.quorumWithoutMember().isMet() ? clusterIdMismatch(evidence) : evidence.quorumWithoutMember();
     }
 
-    /** Judged by what the agents saw of the member earlier, or by its log, if that ends before its certain mark. */
+    /** Met if the agents have detected a rollback, or if the WAL ends before the member's high-water mark. */
     static ConditionResult rolledBack(Evidence evidence) {
         Optional<String> rollback = evidence.localId()
                 .flatMap(id ->
@@ -224,50 +213,49 @@ record DiskEvidence(
                         evidence,
                         summary -> summary.identity()
                                 .map(owner -> new MemberId(owner.memberId()))
-                                .filter(owner -> evidence.localId().equals(Optional.of(owner)))
+                                .filter(evidence::isLocal)
                                 .flatMap(owner -> Optional.ofNullable(
                                         evidence.highWaterMarks().get(owner)))
                                 .filter(mark -> endsBefore(summary, mark))
-                                .map(mark -> describeEnd(summary) + ", but had entry " + formatUnsigned(mark.index())
-                                        + " and term " + formatUnsigned(mark.term()) + " at " + mark.observedAt()
-                                        + "."));
+                                .map(mark -> describeEnd(summary) + ", but had reached index "
+                                        + formatUnsigned(mark.index()) + " (term " + formatUnsigned(mark.term())
+                                        + ") at " + mark.observedAt() + "."));
     }
 
-    /** Only for a log that etcd would accept as it is. The end of a damaged log is not its real end. */
+    /** Applies only to a WAL that etcd would accept, because a corrupt WAL does not show its real end. */
     private static boolean endsBefore(WalSummary summary, Mark mark) {
         return summary.startable()
                 && new Mark(summary.lastTermAtStart(), summary.lastIndexAtStart(), "").isMissingEntriesOf(mark);
     }
 
-    /**
-     * Where the log ends, and which member it belongs to. What the other members have shows what that end means: a
-     * member that is down is usually behind.
-     */
+    /** Describes the end and the owner of the WAL, and compares its commit index with that of the most advanced peer. */
     static Optional<String> describeWal(Evidence evidence) {
-        return evidence.disk()
-                .flatMap(DiskEvidence::wal)
-                .flatMap(summary -> summary.identity().map(owner -> {
-                    long commit = summary.hardState()
-                            .map(WalSummary.HardState::commit)
-                            .orElse(0L);
-                    String peerCommit = evidence.cluster().observations().stream()
-                            .filter(observation -> !evidence.isLocal(observation.member())
-                                    && observation.status().isPresent())
-                            .max(Comparator.comparingLong(DiskEvidence::commitIndex))
-                            .map(observation -> "; " + observation.member().label() + " has "
-                                    + formatUnsigned(commitIndex(observation))
-                                    + (Long.compareUnsigned(commitIndex(observation), commit) < 0
-                                            ? ", which is less, so the others may have been rolled back, not this one"
-                                            : ""))
-                            .orElse("");
-                    return describeEnd(summary) + ", and knows that entry " + formatUnsigned(commit) + " is committed"
-                            + peerCommit
-                            + ". It belongs to member " + new MemberId(owner.memberId()) + " of cluster "
-                            + new ClusterId(owner.clusterId()) + ".";
-                }));
+        WalSummary summary = evidence.disk().flatMap(DiskEvidence::wal).orElse(null);
+        if (summary == null) {
+            return Optional.empty();
+        }
+        long commit = commitIndex(summary);
+        return summary.identity()
+                .map(owner -> describeEnd(summary) + " with commit index " + formatUnsigned(commit)
+                        + ". It belongs to member " + new MemberId(owner.memberId()) + " of cluster "
+                        + new ClusterId(owner.clusterId()) + "."
+                        + compareWithPeers(evidence, commit)
+                                .map(sentence -> " " + sentence)
+                                .orElse(""));
     }
 
-    /** Whether the local log has committed entries beyond those of all other members of its cluster, which has a quorum. */
+    private static Optional<String> compareWithPeers(Evidence evidence, long localCommit) {
+        return evidence.cluster().observations().stream()
+                .filter(peer ->
+                        !evidence.isLocal(peer.member()) && peer.status().isPresent())
+                .max(Comparator.comparingLong(DiskEvidence::commitIndex))
+                .map(peer -> peer.member().label() + " has commit index " + formatUnsigned(commitIndex(peer))
+                        + (Long.compareUnsigned(commitIndex(peer), localCommit) < 0
+                                ? ", which is lower, so the other members may have been rolled back instead."
+                                : "."));
+    }
+
+    /** Returns whether the local WAL has committed entries that no other member of its serving cluster has. */
     static boolean isAheadOfCluster(Evidence evidence) {
         ClusterView cluster = evidence.cluster();
         WalSummary summary = evidence.disk().flatMap(DiskEvidence::wal).orElse(null);
@@ -277,13 +265,16 @@ record DiskEvidence(
         boolean sameCluster = summary.identity()
                 .map(owner -> new ClusterId(owner.clusterId()))
                 .equals(cluster.members().map(MemberList::clusterId));
-        long commit = summary.hardState().map(WalSummary.HardState::commit).orElse(0L);
-        return sameCluster && Long.compareUnsigned(cluster.maxCommitIndex(), commit) < 0;
+        return sameCluster && Long.compareUnsigned(cluster.maxCommitIndex(), commitIndex(summary)) < 0;
     }
 
     private static String describeEnd(WalSummary summary) {
-        return "Its log on the disk ends with entry " + formatUnsigned(summary.lastIndexAtStart()) + " of term "
-                + formatUnsigned(summary.lastTermAtStart());
+        return "The WAL ends at index " + formatUnsigned(summary.lastIndexAtStart()) + " (term "
+                + formatUnsigned(summary.lastTermAtStart()) + ")";
+    }
+
+    private static long commitIndex(WalSummary summary) {
+        return summary.hardState().map(WalSummary.HardState::commit).orElse(0L);
     }
 
     private static long commitIndex(MemberObservation observation) {

@@ -20,52 +20,58 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the data of the local member: the names of its files and, while etcd is down, its log. This takes only a few
- * seconds and little memory. Thread-safe.
+ * Reads the file names in the local member's data directory and, while etcd is down, its WAL. Time and memory are
+ * bounded. Thread-safe.
  */
 public final class DiskReader {
 
-    /** Enough for several hundred megabytes on a healthy disk. Somebody is waiting for the diagnosis. */
+    /** Enough for several hundred megabytes on a healthy disk, and short enough for an interactive request. */
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(4);
 
-    /** A snapshot's term and index (server/etcdserver/api/snap/snapshotter.go). */
+    /** Matches TERM-INDEX.snap (server/etcdserver/api/snap/snapshotter.go). */
     private static final Pattern SNAPSHOT_NAME = Pattern.compile("^[0-9a-f]{16}-([0-9a-f]{16})\\.snap$");
 
     private final LockTable locks;
     private final LongSupplier nanoClock;
 
-    // A diagnosis may be requested every few seconds, so a log that has not changed since is not read again.
+    // A diagnosis may be requested every few seconds, so results are cached until the files change.
     private Map<Path, Map<String, Object>> cachedFingerprints = Map.of();
-    private Optional<WalSummary> cachedWal = Optional.empty();
-    private Optional<FileChange> checkedDatabase = Optional.empty();
-    private Optional<String> databaseCorruption = Optional.empty();
+    private @Nullable WalSummary cachedWal;
+    private @Nullable FileChange checkedDatabase;
+    private @Nullable String databaseCorruption;
 
-    /** @param locks show whether an etcd is using a log */
     public DiskReader(LockTable locks, LongSupplier nanoClock) {
         this.locks = locks;
         this.nanoClock = nanoClock;
     }
 
-    /** @param checkDatabase whether to check the backend file too, which takes as long as reading the log */
+    /**
+     * Reads the member's data.
+     *
+     * @param checkDatabase whether to also check the database file, which can take as long as reading the WAL
+     */
     DiskEvidence read(LocalMember member, boolean etcdDown, boolean checkDatabase) {
         Path directory = member.settings().dataDirectory().value();
-        Path walDirectory = walDirectory(member);
+        Path walDirectory = member.settings().walDirectory().value();
+        Path databaseFile = MemberFiles.databaseFile(directory);
         Optional<WalSummary> wal = Optional.empty();
         Optional<String> walError = Optional.empty();
         if (etcdDown) {
             try {
                 wal = Optional.of(readWal(MemberFiles.of(directory, member.walDirectory())));
-            } catch (NoSuchFileException e) {
-                // The names of the files, which are read below, show what is missing.
+            } catch (NoSuchFileException ignored) {
+                // The directory listing below shows what is missing.
             } catch (AccessDeniedException e) {
-                walError = Optional.of("this agent may not read " + e.getFile() + " (see: ls -ln " + e.getFile() + ")");
+                walError = Optional.of("permission denied on " + e.getFile() + ". Run: ls -ln " + e.getFile());
             } catch (IOException | UncheckedIOException e) {
                 walError = Optional.of(String.valueOf(e.getMessage()));
             }
@@ -78,7 +84,7 @@ public final class DiskReader {
                 state = DirectoryState.EMPTY;
             }
             segments = listNames(walDirectory);
-            snapshots = listNames(directory.resolve("member/snap"));
+            snapshots = listNames(MemberFiles.snapDirectory(directory));
         } catch (NoSuchFileException | NotDirectoryException e) {
             state = DirectoryState.MISSING;
         } catch (IOException e) {
@@ -89,38 +95,33 @@ public final class DiskReader {
                 state,
                 walDirectory,
                 (int) segments.stream().filter(name -> name.endsWith(".wal")).count(),
-                snapshots.contains("db"),
+                snapshots.contains(String.valueOf(databaseFile.getFileName())),
                 snapshots.stream()
                         .flatMap(name -> SNAPSHOT_NAME.matcher(name).results())
-                        .mapToLong(name -> Long.parseUnsignedLong(name.group(1), 16))
+                        .mapToLong(match -> Long.parseUnsignedLong(match.group(1), 16))
                         .max(),
                 freeBytes(directory),
                 wal,
-                walError.map(reason -> "The member's log on the disk could not be read: " + reason),
-                checkDatabase ? findDatabaseCorruption(MemberFiles.databaseFile(directory)) : Optional.empty());
+                walError.map(reason -> "Cannot read the WAL: " + reason),
+                checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty());
     }
 
-    private static Path walDirectory(LocalMember member) {
-        return member.walDirectory()
-                .orElseGet(() -> member.settings().dataDirectory().value().resolve("member/wal"));
-    }
-
-    /** What changes if somebody replaces, repairs or gives away the member's data. */
+    /** Returns the paths that change when the member's data is replaced, repaired or given a new owner. */
     static List<Path> dataFiles(LocalMember member) {
         Path directory = member.settings().dataDirectory().value();
-        return List.of(
-                directory, directory.resolve("member"), MemberFiles.databaseFile(directory), walDirectory(member));
+        return List.of(directory, directory.resolve("member"), MemberFiles.databaseFile( directory),
+                member.settings(). walDirectory().value());
     }
 
-    /** The same check as {@code db check}; empty if the file is sound, or could not be checked in time. */
+    /** Runs the same check as {@code db check}. Returns empty if the file is intact or the check timed out. */
     private synchronized Optional<String> findDatabaseCorruption(Path file) {
-        Optional<FileChange> version = FileChange.latest(List.of(file));
-        if (!version.equals(checkedDatabase)) {
+        FileChange version = FileChange.latest(List.of(file)).orElse(null);
+        if (!Objects.equals(version, checkedDatabase)) {
             checkedDatabase = version;
-            databaseCorruption =
-                    checkDatabase(file).map(corruption -> "The check of the file found: " + corruption + ".");
+            databaseCorruption = checkDatabase(file).orElse(null);
         }
-        return databaseCorruption;
+        return Optional.ofNullable(databaseCorruption)
+                .map(corruption -> "The database check failed: " + corruption + ".");
     }
 
     private Optional<String> checkDatabase(Path file) {
@@ -138,41 +139,42 @@ public final class DiskReader {
         } catch (CorruptionException e) {
             return Optional.of(e.corruption().toString());
         } catch (IOException | UncheckedIOException e) {
-            // The diagnosis then advises db check, which has no time limit.
+            // The diagnosis then suggests db check, which has no timeout.
             return Optional.empty();
         }
     }
 
-    /** Reads the log. It must not change meanwhile: if etcd is started, a half-written log looks like damage. */
+    /**
+     * Reads the WAL. Fails if it changes during the read, because a partial write by etcd would look like corruption.
+     */
     private synchronized WalSummary readWal(MemberFiles memberFiles) throws IOException {
         Map<Path, Map<String, Object>> files = fingerprints(memberFiles);
-        if (cachedWal.isPresent() && files.equals(cachedFingerprints)) {
-            return cachedWal.get();
+        if (cachedWal != null && files.equals(cachedFingerprints)) {
+            return cachedWal;
         }
         List<String> segments = MemberFiles.segments(memberFiles.wal());
         Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
         WalSummary summary = WalSummary.of(memberFiles, locks, () -> {
             if (deadline.isExpired()) {
-                throw new IOException("it was not read to its end within " + READ_TIMEOUT.toSeconds()
-                        + " s; to read all of it: etcd-agentctl wal summary --dir " + memberFiles.wal());
+                throw new IOException("timed out after " + READ_TIMEOUT.toSeconds()
+                        + " s. To read all of it: etcd-agentctl wal summary --dir " + memberFiles.wal());
             }
         });
         if (!fingerprints(memberFiles).equals(files)) {
-            throw new IOException("it changed while it was read; try again: etcd-agentctl diagnose");
+            throw new IOException("the files changed during the read. To retry: etcd-agentctl diagnose");
         }
         Path latestSegment = memberFiles.wal().resolve(segments.get(segments.size() - 1));
         if (!locks.isUnlocked(latestSegment)) {
-            throw new IOException("another process may be using it (see: fuser -v " + latestSegment
-                    + "); try again: etcd-agentctl diagnose");
+            throw new IOException("another process may be using it. To find the process: fuser -v " + latestSegment);
         }
-        // Only a successful result is remembered: an obstacle may disappear without any change to the files.
+        // Failures are not cached, because their cause may disappear without any change to the files.
         cachedFingerprints = files;
-        cachedWal = Optional.of(summary);
+        cachedWal = summary;
         return summary;
     }
 
     /**
-     * Everything that changes when somebody writes, replaces or gives away a file. Nobody can set its {@code ctime}.
+     * Returns attributes that change when a file is written, replaced or given a new owner. The ctime cannot be forged.
      */
     private static Map<Path, Map<String, Object>> fingerprints(MemberFiles memberFiles) throws IOException {
         Map<Path, Map<String, Object>> fingerprints = new HashMap<>();
@@ -181,17 +183,15 @@ public final class DiskReader {
                 try {
                     fingerprints.put(file, Files.readAttributes(file, "unix:ino,size,lastModifiedTime,ctime"));
                 } catch (NoSuchFileException e) {
-                    // The target of a link may still exist for another process.
-                    throw new IOException(file + " is a broken link, or was just removed", e);
+                    // The link's target may still be visible to another process.
+                    throw new IOException(file + " is a broken link or was just removed", e);
                 }
             }
         }
         return fingerprints;
     }
 
-    /**
-     * The names of the files; empty only if there is no such directory. A directory that cannot be read is not empty.
-     */
+    /** Returns the file names, or an empty list if the directory does not exist. Throws if it is unreadable. */
     private static List<String> listNames(Path directory) throws IOException {
         try {
             return listFiles(directory).stream()

@@ -5,32 +5,28 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * What etcd logged, without any characters that a terminal would interpret: the lines contain text from strangers, such
- * as keys.
+ * etcd's log, with terminal control characters removed. The lines contain untrusted input such as keys.
  *
- * @param current the newest lines of etcd's newest run, oldest first
- * @param previous the lines of the previous run, if the supervisor has just restarted etcd by itself
+ * @param current the last lines of the latest invocation, oldest first
+ * @param previous the lines of the previous invocation if systemd has just restarted etcd automatically
  */
 public record EtcdLog(List<String> current, List<String> previous) {
 
-    /**
-     * Control, format, private and unassigned characters. Also all that take two {@code char}s in Java, so that no cut
-     * splits them.
-     */
+    /** Control, format, private-use and unassigned characters, and surrogate pairs, which truncation could split. */
     private static final Pattern UNSAFE_CHARACTERS = Pattern.compile("[\\p{C}\\x{10000}-\\x{10FFFF}]");
 
     private static final Pattern WHITESPACE = Pattern.compile("[\\t\\p{Zl}\\p{Zp}]");
 
-    /** The stack trace that a Go program prints after the reason when it panics, and empty lines. */
+    /** Matches blank lines and the stack trace of a Go panic. */
     private static final Pattern STACK_TRACE =
             Pattern.compile("^\\s*$|^goroutine \\d+ \\[|^created by |^\\s*\\S+\\.go:\\d+(?: \\+0x[0-9a-f]+)?$"
                     + "|^[\\w./*()-]+\\((?:0x|\\{|\\.\\.\\.|\\)|[0-9a-fx?, ]+\\)).*$");
 
-    /** What systemd writes into a unit's log when it restarts the unit by itself (src/core/service.c). */
+    /** The message that systemd logs when it restarts a unit automatically (src/core/service.c). */
     private static final Pattern AUTO_RESTART =
             Pattern.compile("Scheduled restart job, restart counter is at |hold-off time over, scheduling restart");
 
-    /** After an unknown option, etcd prints its usage, and the reason stands above that. */
+    /** Large enough to include the error that precedes etcd's usage text. */
     private static final int MAX_TAIL_LINES = 20;
 
     private static final int MAX_LINE_LENGTH = 400;
@@ -48,8 +44,8 @@ public record EtcdLog(List<String> current, List<String> previous) {
     }
 
     /**
-     * The run that shows why etcd is failing. That is the previous one only as long as the latest may still fail in the
-     * same way: it has neither exited nor got further.
+     * Returns the invocation that explains the failure. That is the previous one only while the current one may still
+     * fail in the same way, because it has neither exited nor reached a later stage.
      */
     InvocationLog relevantInvocation() {
         InvocationLog currentInvocation = InvocationLog.fromLatest(current);
@@ -66,7 +62,9 @@ public record EtcdLog(List<String> current, List<String> previous) {
                 .anyMatch(line -> !line.isBlank() && STACK_TRACE.matcher(line).find());
     }
 
-    /** The newest lines that are useful to people; from the previous run only if the newest has logged nothing. */
+    /**
+     * Returns the last lines without stack traces. Falls back to the previous invocation if the current one is empty.
+     */
     public List<String> tail() {
         Stream<String> source = current.isEmpty() ? previous.stream() : current.stream();
         List<String> lines = source.filter(line -> !STACK_TRACE.matcher(line).find())
@@ -75,7 +73,7 @@ public record EtcdLog(List<String> current, List<String> previous) {
         return lines.subList(Math.max(0, lines.size() - MAX_TAIL_LINES), lines.size());
     }
 
-    /** A line, cut if it is long. The end of the given part stays visible, and its beginning if possible. */
+    /** Truncates a long line, keeping the end of the range {@code [from, to)} and, if possible, its start. */
     static String truncate(String line, int from, int to) {
         if (line.length() <= MAX_LINE_LENGTH) {
             return line;
@@ -86,7 +84,7 @@ public record EtcdLog(List<String> current, List<String> previous) {
         return (start > 0 ? "…" : "") + line.substring(start, end) + (end < line.length() ? "…" : "");
     }
 
-    /** The lines of a unit's log between the last two times that systemd restarted it by itself; none if it did not. */
+    /** Returns the lines between the last two automatic restarts, or an empty list if there was no restart. */
     static List<String> previousInvocationLines(List<String> lines) {
         List<String> beforeLastRestart = lines.subList(0, Math.max(0, InvocationLog.lastIndexOf(AUTO_RESTART, lines)));
         return beforeLastRestart.subList(

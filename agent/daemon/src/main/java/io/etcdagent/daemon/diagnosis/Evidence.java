@@ -14,7 +14,9 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.datadir.MemberFiles;
 import java.net.URI;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -25,15 +27,14 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
- * Everything that a diagnosis is based on, as of one check, and the conditions of failures that depend on it. Makes no
- * requests.
+ * The input of a diagnosis, and the conditions that depend on the unit and the cluster. Performs no I/O.
  *
- * @param localConfig etcd's settings; empty if they could not be found out
- * @param disk the member's data; empty if it is not known where that is
- * @param change what changed after etcd exited, so that its log is no longer evidence
- * @param lastOperation the newest operation of this agent
- * @param highWaterMarks how far each member's log certainly reached; without members that were never seen
- * @param skippedChecks what could not be checked, each with the reason
+ * @param localConfig etcd's settings; empty if they are unavailable
+ * @param disk the member's data; empty if its location is unknown
+ * @param change a file change after etcd exited, which invalidates the log as evidence
+ * @param lastOperation the latest operation of this agent
+ * @param highWaterMarks the log position that each observed member is known to have reached
+ * @param skippedChecks the checks that could not be performed, each with the reason
  */
 record Evidence(
         NodeIdentity node,
@@ -46,13 +47,16 @@ record Evidence(
         Map<MemberId, Mark> highWaterMarks,
         List<String> skippedChecks) {
 
-    /** Something that is true or false, depending on the unit, the disk and the cluster. */
+    private static final Pattern ID_MISMATCH =
+            Pattern.compile("streaming request ignored \\(ID mismatch|ignored streaming request; ID mism");
+
+    /** A three-valued predicate on the evidence. */
     @FunctionalInterface
     interface Condition {
         ConditionResult evaluate(Evidence evidence);
     }
 
-    /** Whether a condition holds, and what was seen, in a sentence. It is unknown if nothing could be seen. */
+    /** The result of a condition, with a sentence that describes the observation. */
     record ConditionResult(Status status, String message) {
         enum Status {
             MET,
@@ -76,16 +80,16 @@ record Evidence(
             return new ConditionResult(Status.UNKNOWN, message);
         }
 
-        /** The outcome of a condition that proves something if it holds, and otherwise says nothing. */
+        /** Returns MET if there is a message, and UNKNOWN otherwise, because the absence of a proof shows nothing. */
         static ConditionResult proven(Optional<String> message) {
-            return message.map(ConditionResult::met).orElseGet(() -> unknown("Nothing of that kind was seen."));
+            return message.map(ConditionResult::met).orElseGet(() -> unknown("No evidence was found."));
         }
 
-        boolean met() {
+        boolean isMet() {
             return status == Status.MET;
         }
 
-        boolean unmet() {
+        boolean isUnmet() {
             return status == Status.UNMET;
         }
     }
@@ -95,16 +99,14 @@ record Evidence(
             ConditionResult result = condition.evaluate(evidence);
             return result.status() == ConditionResult.Status.UNKNOWN
                     ? result
-                    : ConditionResult.of(result.unmet(), result.message());
+                    : ConditionResult.of(result.isUnmet(), result.message());
         };
     }
 
-    /** The part of etcd's log that is evidence. */
+    /** Returns the part of etcd's log that is still valid as evidence. */
     InvocationLog invocationLog() {
         return change.isPresent() ? new InvocationLog(List.of()) : log.relevantInvocation();
     }
-
-    // --- Who is who ---
 
     ClusterView cluster() {
         return observation.cluster();
@@ -115,8 +117,8 @@ record Evidence(
     }
 
     /**
-     * The id that the local member itself reported. If it has never answered this agent, the id is that of the member
-     * list's entry with this node's peer URL, or the one in the member's log, if the log belongs to this cluster.
+     * Returns the ID that the local member reported. If it has never responded, falls back to the member with the local
+     * peer URL, and then to the owner of the WAL if that belongs to this cluster.
      */
     Optional<MemberId> localId() {
         return cluster()
@@ -135,15 +137,18 @@ record Evidence(
     }
 
     boolean isLocal(Member member) {
-        return localId().equals(Optional.of(member.id()));
+        return isLocal(member.id());
     }
 
-    /** The local member's entry in the member list. */
+    boolean isLocal(MemberId id) {
+        return id.equals(localId().orElse(null));
+    }
+
     Optional<Member> localMember() {
         return members().stream().filter(this::isLocal).findFirst();
     }
 
-    /** The local member's name and id, or as much of that as is known. */
+    /** Returns the local member's name and ID as far as they are available. */
     String localLabel() {
         return localId()
                 .map(cluster()::label)
@@ -151,13 +156,13 @@ record Evidence(
                 .orElse("the local member");
     }
 
-    /** Replaces the placeholders in a sentence of the catalogue with the names of this node. */
+    /** Replaces the placeholders in a catalog text with the values for this node. */
     String expand(String template) {
-        String data = disk.map(diskEvidence -> diskEvidence.directory().toString())
-                .orElse("etcd's data directory (see: etcd-agent --check-config)");
+        Path data = disk.map(DiskEvidence::directory).orElse(Path.of("DATA_DIR"));
         return template.replace("{member}", localLabel())
                 .replace("{unit}", node.unitName())
-                .replace("{data}", data)
+                .replace("{data}", data.toString())
+                .replace("{database}", MemberFiles.databaseFile(data).toString())
                 .replace("{etcdctl}", NextSteps.etcdctl(this))
                 .replace("{status}", node.manualCommands().status())
                 .replace("{stop}", node.manualCommands().stop())
@@ -165,72 +170,70 @@ record Evidence(
                 .replace("{settings}", node.manualCommands().settings());
     }
 
-    // --- The members ---
-
-    /** Most failures need this: while a member is healthy, no line of its log is a diagnosis. */
+    /** The default precondition: log lines do not count while the member is healthy. */
     ConditionResult notServing() {
-        if (observation.unit().filter(state -> !state.isActive()).isPresent()) {
+        if (isUnitInactive()) {
             return ConditionResult.met(describeUnit());
         }
         Optional<Member> local = localMember();
         if (local.isEmpty()) {
             return observation.unit().isEmpty()
-                    ? ConditionResult.unknown("Neither the unit nor the member could be checked.")
-                    : ConditionResult.met(localLabel() + " has not answered as a member of this cluster.");
+                    ? ConditionResult.unknown("Cannot check the unit or the member.")
+                    : ConditionResult.met(localLabel() + " has not responded as a member of this cluster.");
         }
-        return unhealthy(local.get())
-                .map(message -> ConditionResult.met(message + "."))
-                .orElseGet(() -> ConditionResult.unmet(
-                        localLabel() + " is healthy now: it runs, and serves linearizable reads."));
+        return cluster()
+                .unhealthyReason(local.get())
+                .map(reason -> ConditionResult.met(reason + "."))
+                .orElseGet(() -> ConditionResult.unmet(localLabel() + " is healthy and serves linearizable reads."));
     }
 
-    private Optional<String> unhealthy(Member member) {
-        return cluster().unhealthyReason(member);
-    }
-
-    /** Holds if there is something to say about any member. */
+    /** Met if {@code describer} returns a sentence for at least one member. */
     private ConditionResult anyMember(Function<Member, Optional<String>> describer, String noMatchMessage) {
         String descriptions = members().stream()
                 .flatMap(member -> describer.apply(member).stream())
-                .collect(Collectors.joining("; "));
+                .collect(Collectors.joining(". "));
         if (cluster().members().isEmpty()) {
-            return ConditionResult.unknown("No member list is known.");
+            return ConditionResult.unknown("No member list is available.");
         }
         return descriptions.isEmpty() ? ConditionResult.unmet(noMatchMessage) : ConditionResult.met(descriptions + ".");
     }
 
     ConditionResult otherMemberNotServing() {
         return anyMember(
-                member -> isLocal(member) ? Optional.empty() : unhealthy(member), "Every other member is healthy now.");
+                member -> isLocal(member) ? Optional.empty() : cluster().unhealthyReason(member),
+                "All other members are healthy.");
     }
 
     /**
-     * For lines about connections that were rejected, which may be as old as the process. They explain nothing about a
-     * member that is down.
+     * The precondition for rejected connections. Such lines may be old, and they cannot explain a member that is down.
      */
     ConditionResult anyRunningMemberNotServing() {
         ConditionResult result = anyMember(
-                member -> unhealthy(member).filter(ignored -> cluster().liveness(member) != Liveness.DEAD),
-                "Every member that is running is healthy now.");
-        return localMember().isEmpty() && !result.met() ? notServing() : result;
+                member -> isDead(member) ? Optional.empty() : cluster().unhealthyReason(member),
+                "All running members are healthy.");
+        return localMember().isEmpty() && !result.isMet() ? notServing() : result;
     }
 
-    /** For lines about a member with unexpected IDs, which cannot be one that has answered with the expected ones. */
+    /** The precondition for ID mismatches, which cannot concern a member that responded with the expected IDs. */
     ConditionResult anyMemberUnidentified() {
         ConditionResult result = anyMember(
-                member -> unhealthy(member)
-                        .filter(ignored -> cluster().liveness(member) != Liveness.DEAD
-                                && !cluster().statusByMember().containsKey(member)),
-                "Every member that is running has the expected IDs now.");
+                member -> isDead(member) || cluster().statusByMember().containsKey(member)
+                        ? Optional.empty()
+                        : cluster().unhealthyReason(member),
+                "All running members have the expected IDs.");
         boolean localUnidentified =
                 localMember().isEmpty() || ExitEvidence.exitLine(this).isPresent();
-        return localUnidentified && !result.met() ? notServing() : result;
+        return localUnidentified && !result.isMet() ? notServing() : result;
     }
 
-    /** Without a quorum, etcd logs symptoms all the time, and its alarms cannot be read. */
+    private boolean isDead(Member member) {
+        return cluster().liveness(member) == Liveness.DEAD;
+    }
+
+    /** Without a quorum, etcd continuously logs secondary errors, and its alarms are unreadable. */
     ConditionResult noVoterServes() {
         return ConditionResult.of(
-                cluster().members().isPresent() && cluster().servingVoters().isEmpty(), "No voter serves.");
+                cluster().members().isPresent() && cluster().servingVoters().isEmpty(), "No voter is serving.");
     }
 
     ConditionResult unstartedMember() {
@@ -238,52 +241,54 @@ record Evidence(
                 member -> member.isStarted()
                         ? Optional.empty()
                         : Optional.of("Member " + member.id().hex() + " at " + member.peerUrls()
-                                + " was added and has never joined"),
-                "Every member on the list has joined.");
+                                + " was added but never started"),
+                "All listed members have started.");
     }
 
-    /** Only a member list that a quorum confirms shows who was removed. */
+    /** Unknown unless a quorum confirms the member list, because a stale list does not show removals. */
     ConditionResult listed() {
         Optional<MemberId> id = localId();
         if (id.isEmpty() || cluster().members().isEmpty()) {
-            return ConditionResult.unknown("The member's id or the member list is not known.");
+            return ConditionResult.unknown("The member ID or the member list is unavailable.");
         }
         if (cluster().isListStale()) {
-            return ConditionResult.unknown(
-                    "No quorum confirms the member list now, so it does not show who was removed.");
+            return ConditionResult.unknown("The member list is not confirmed by a quorum.");
         }
         String successor = findMemberAtLocalPeerUrl()
-                .map(member -> "; " + member.label() + " is listed with this node's peer URL")
+                .map(member -> " " + member.label() + " is listed with the local peer URL.")
                 .orElse("");
         return localMember().isPresent()
-                ? ConditionResult.met(localLabel() + " is on the member list, as a quorum confirms.")
-                : ConditionResult.unmet("Member " + id.get().hex() + " is not on the member list, as a quorum confirms"
-                        + successor + ".");
+                ? ConditionResult.met(localLabel() + " is in the current member list.")
+                : ConditionResult.unmet("Member " + id.get().hex() + " is not in the current member list." + successor);
     }
 
     /**
-     * The member has run before, so it must have data. This needs no quorum. It does not hold while a new member is
-     * waiting to join at this node's peer URL.
+     * Met if the member has run before and therefore must have data. Does not require a quorum. Unmet while an
+     * unstarted member has the local peer URL.
      */
     ConditionResult hasJoined() {
         if (localId().isEmpty()) {
-            return ConditionResult.unknown("This agent has never seen the member.");
+            return ConditionResult.unknown("This agent has never observed the member.");
         }
-        return findMemberAtLocalPeerUrl().filter(member -> !member.isStarted()).isPresent()
-                ? ConditionResult.unmet("This node was added to the cluster and has not joined yet.")
+        boolean joining =
+                findMemberAtLocalPeerUrl().map(member -> !member.isStarted()).orElse(false);
+        return joining
+                ? ConditionResult.unmet("This node was added to the cluster but has not joined yet.")
                 : ConditionResult.met(localLabel() + " has been a member of this cluster.");
     }
 
     ConditionResult quorumWithoutMember() {
         List<Member> serving = cluster().servingVoters();
         return serving.isEmpty() || cluster().isListStale()
-                ? ConditionResult.unmet("No quorum confirms the member list.")
+                ? ConditionResult.unmet("The member list is not confirmed by a quorum.")
                 : ConditionResult.met(serving.stream().map(Member::label).collect(Collectors.joining(", "))
                         + " form the quorum of cluster "
                         + cluster().members().orElseThrow().clusterId().hex() + ".");
     }
 
-    /** Needs proof: a member that rejects this agent, or that this agent cannot reach, may still serve others. */
+    /**
+     * Requires proof, because a member that rejects this agent or is unreachable from it may still serve other clients.
+     */
     ConditionResult noQuorum() {
         MemberList list = cluster().members().orElse(null);
         if (list == null) {
@@ -295,29 +300,28 @@ record Evidence(
             return ConditionResult.unmet(
                     "The cluster has a quorum: " + serving + " of " + voters + " voters serve linearizable reads.");
         }
-        long notDead = list.voters().stream()
-                .filter(voter -> cluster().liveness(voter) != Liveness.DEAD)
-                .count();
+        long possiblyAlive =
+                list.voters().stream().filter(voter -> !isDead(voter)).count();
         List<MemberStatus> statuses = List.copyOf(cluster().statusByMember().values());
         boolean leaderless = !statuses.isEmpty()
                 && statuses.stream().allMatch(status -> status.leader().isNone());
-        return notDead < list.quorum() || leaderless
+        return possiblyAlive < list.quorum() || leaderless
                 ? ConditionResult.met(
-                        "A quorum needs " + list.quorum() + " of " + voters + " voters: " + describeVoters(list))
-                : ConditionResult.unmet("The members may have a quorum: " + describeVoters(list));
+                        "A quorum requires " + list.quorum() + " of " + voters + " voters. " + describeVoters(list))
+                : ConditionResult.unmet("The members may have a quorum. " + describeVoters(list));
     }
 
-    /** No voter serves this agent, but that does not prove that the quorum is lost. */
+    /** Met if no voter serves this agent but the loss of the quorum is unproven. */
     ConditionResult quorumUnknown() {
         return ConditionResult.proven(cluster()
                 .members()
                 .filter(list ->
-                        cluster().servingVoters().isEmpty() && !noQuorum().met())
+                        cluster().servingVoters().isEmpty() && !noQuorum().isMet())
                 .map(this::describeVoters));
     }
 
     private String describeVoters(MemberList list) {
-        return list.voters().stream().map(this::describeVoter).collect(Collectors.joining("; ")) + ".";
+        return list.voters().stream().map(this::describeVoter).collect(Collectors.joining(". ")) + ".";
     }
 
     private String describeVoter(Member voter) {
@@ -331,58 +335,58 @@ record Evidence(
 
     static Condition alarm(String kind) {
         return evidence -> {
-            // Before 3.6, etcd raises CORRUPT for no particular member, with the id 0.
+            // Before 3.6, etcd raises CORRUPT with member ID 0.
             String raisedBy = evidence.cluster().alarms().stream()
                     .filter(alarm -> alarm.kind().equals(kind))
                     .map(alarm -> alarm.member().isNone()
-                            ? "no particular member (etcd does not say which one differs)"
+                            ? "an unspecified member (etcd does not report which member differs)"
                             : evidence.cluster().label(alarm.member()))
                     .collect(Collectors.joining(", "));
             if (!raisedBy.isEmpty()) {
-                return ConditionResult.met("The alarm " + kind + " is active, raised by " + raisedBy + ".");
+                return ConditionResult.met("The " + kind + " alarm is active for " + raisedBy + ".");
             }
             return evidence.cluster()
                     .alarmsFailure()
-                    .map(reason -> ConditionResult.unknown("The alarms could not be read: " + reason + "."))
-                    .orElseGet(() -> ConditionResult.unmet("The alarm " + kind + " is not active now."));
+                    .map(reason -> ConditionResult.unknown("Cannot read the alarms: " + reason + "."))
+                    .orElseGet(() -> ConditionResult.unmet("The " + kind + " alarm is not active."));
         };
     }
 
-    /** Other members expected a different member here, so this etcd may have run on data that is not its own. */
+    /** Met if peers expected a different member ID, which means that etcd may have run with another member's data. */
     ConditionResult peersExpectAnotherId() {
-        Pattern mismatch =
-                Pattern.compile("streaming request ignored \\(ID mismatch|ignored streaming request; ID mism");
         return invocationLog().lines().stream()
-                .filter(line -> mismatch.matcher(line).find())
+                .filter(line -> ID_MISMATCH.matcher(line).find())
                 .findFirst()
-                .map(line -> ConditionResult.met(
-                        "Others also expected another member here: " + EtcdLog.truncate(line, 0, 0)))
-                .orElseGet(() -> ConditionResult.unmet("No member expected another member here."));
+                .map(line ->
+                        ConditionResult.met("Peers expected a different member ID: " + EtcdLog.truncate(line, 0, 0)))
+                .orElseGet(() -> ConditionResult.unmet("No peer expected a different member ID."));
     }
 
     ConditionResult certificateInvalid() {
         Instant now = observation.observedAt();
         return ConditionResult.proven(localConfig
                 .flatMap(LocalMember::serverCertificate)
-                .flatMap(served -> served.first()
+                .flatMap(certificate -> certificate
+                        .first()
                         .filter(info -> now.isBefore(info.notBefore()) || now.isAfter(info.notAfter()))
-                        .map(info -> served.file() + " is valid from " + info.notBefore() + " until " + info.notAfter()
-                                + "; it is " + now + " now.")));
+                        .map(info -> certificate.file() + " is valid from " + info.notBefore() + " to "
+                                + info.notAfter() + "; the current time is " + now + ".")));
     }
 
-    // --- The unit ---
+    /** Returns whether the unit's state is known and is anything but active. */
+    boolean isUnitInactive() {
+        return observation.unit().map(state -> !state.isActive()).orElse(false);
+    }
 
-    /** The state of the unit, in a sentence. */
+    /** Describes the state of the unit in a sentence. */
     String describeUnit() {
-        return node.unitName()
-                + observation
-                        .unit()
-                        .map(state -> " is " + state.describe() + ", result " + state.result()
-                                + state.describeRestarts()
-                                        .map(description -> "; " + description)
-                                        .orElse(""))
-                        .orElseGet(() -> " is in a state that could not be read: " + observation.unitFailureMessage())
-                + ".";
+        UnitState state = observation.unit().orElse(null);
+        if (state == null) {
+            return "Cannot read the state of " + node.unitName() + ": " + observation.unitFailureMessage() + ".";
+        }
+        String restarts =
+                state.describeRestarts().map(description -> "; " + description).orElse("");
+        return node.unitName() + " is " + state.describe() + ", result " + state.result() + restarts + ".";
     }
 
     private ConditionResult testUnit(Predicate<UnitState> predicate) {
@@ -402,13 +406,13 @@ record Evidence(
                 && (state.result().equals("oom-kill") || (state.result().equals("signal") && state.exitStatus() == 9)));
     }
 
-    /** The unit is down, and systemd reports this {@code Result} for it. */
+    /** Met if the unit is down with the given systemd {@code Result}. */
     static Condition unitResult(String result) {
         return evidence ->
                 evidence.testUnit(state -> !state.isActive() && state.result().equals(result));
     }
 
-    /** The state of the unit could not be read, for one of these reasons. */
+    /** Met if reading the unit's state failed with one of the given kinds of error. */
     static Condition unitFailure(UnitException.Kind... kinds) {
         return evidence -> ConditionResult.proven(evidence.observation()
                 .unitFailure()
@@ -420,13 +424,13 @@ record Evidence(
         return lastOperation
                 .filter(LastOperation::keepsMemberDown)
                 .map(operation -> ConditionResult.met(
-                        "Operation " + operation.operation() + " of this agent stopped it, to keep it down."))
-                .orElseGet(() -> ConditionResult.unmet("This agent did not stop it to keep it down."));
+                        "Operation " + operation.operation() + " stopped the member for maintenance."))
+                .orElseGet(() -> ConditionResult.unmet("This agent did not stop the member for maintenance."));
     }
 
     /**
-     * Before systemd runs a program, it sets up what the unit asks for. If that fails, the program logs nothing, and
-     * the unit ends with an exit status of systemd's own, from 200 on (systemd.exec(5), "Process Exit Codes").
+     * Met if systemd could not set up the execution environment. etcd then logs nothing, and the unit exits with a status
+     * of 200 or higher (systemd.exec(5), "Process Exit Codes").
      */
     ConditionResult unitSetupFailed() {
         return ConditionResult.proven(observation
@@ -434,24 +438,23 @@ record Evidence(
                 .filter(state -> !state.isActive() && state.result().equals("exit-code"))
                 .map(UnitState::exitStatus)
                 .filter(status -> status >= 200 && status < 250)
-                .map(status -> "systemd could not set up " + setting(status) + " of " + node.unitName() + " (status "
-                        + status + ")."
-                        + localConfig
-                                .filter(ignored -> status == 200)
-                                .map(config -> config.settings().workingDirectory())
-                                .map(directory -> " That is " + directory + "; to create it: install -d -o USER "
-                                        + directory + ", with the unit's User= or root.")
-                                .orElse("")));
+                .map(status -> "systemd could not set up " + node.unitName() + " (status " + status + "). "
+                        + explainSetupStatus(status)));
     }
 
-    private static String setting(int code) {
-        return switch (code) {
-            case 200 -> "its working directory, which does not exist or is closed to its user: see WorkingDirectory=";
-            case 203 -> "its program, which is missing or may not be executed by its user: see ExecStart=";
-            case 209 -> "where its output goes: see StandardOutput=";
-            case 216 -> "its group, which does not exist: see Group= and SupplementaryGroups=";
-            case 217 -> "its user, who does not exist: see User=";
-            default -> "what 'systemctl status' names next to the status: see that setting";
+    private String explainSetupStatus(int status) {
+        return switch (status) {
+            case 200 ->
+                "WorkingDirectory= does not exist or is not accessible to the unit's user."
+                        + localConfig
+                                .map(config -> " To create it for that user: install -d -o USER "
+                                        + config.settings().workingDirectory())
+                                .orElse("");
+            case 203 -> "The program in ExecStart= does not exist or is not executable by the unit's user.";
+            case 209 -> "StandardOutput= cannot be opened.";
+            case 216 -> "A group in Group= or SupplementaryGroups= does not exist.";
+            case 217 -> "The user in User= does not exist.";
+            default -> "systemctl status shows the failed step next to the exit status.";
         };
     }
 }

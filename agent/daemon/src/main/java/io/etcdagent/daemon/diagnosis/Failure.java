@@ -7,24 +7,22 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
- * One way in which etcd fails, and how to recognise it. The failure is found if all of its proof holds. It is also
- * found if a line of etcd's log mentions it and none of its needs is seen to fail. The sentences may contain
- * placeholders for this node's names, see {@link Evidence#expand}.
+ * A known etcd failure and how to recognize it. The failure is diagnosed if its entire proof is met, or if a log line
+ * matches and no precondition is unmet. Texts may contain the placeholders of {@link Evidence#expand}.
  *
- * @param id the same in every version of the agent, in kebab-case
- * @param logPatterns patterns for what etcd logs, any of which is enough; none if the failure shows elsewhere
- * @param preconditions what must hold in addition to such a line, which may be old
- * @param proof what proves the failure without a line; none if only the log shows it
+ * @param logPatterns alternative patterns for etcd's log; empty if the failure is not logged
+ * @param preconditions the conditions that confirm a matching line, which may be old
+ * @param proof the conditions that prove the failure without a log line; empty if only the log shows it
+ * @param exclusions alternative conditions under which a more specific failure is reported instead
  * @param description what is wrong
- * @param explanation why the evidence means that; may be empty
- * @param exclusions conditions under which a more specific failure is reported instead, any of which is enough
- * @param advice what to do next, with the command to run. If replacing the member repairs the failure, what to do before
- *     that
- * @param thenStart whether etcd has to be started afterwards. That is only advised if its data is usable
+ * @param explanation background that links the evidence to the description
+ * @param advice the next steps. If a recovery is recommended, the steps that precede it
+ * @param thenStart whether to suggest a start as the last step, provided that the data is usable
  * @param warning what not to do
- * @param recovery whether replacing the member repairs the failure, if all that it needs is seen to hold
+ * @param recovery whether replacing the member fixes the failure, provided that all conditions are met
  */
 record Failure(
         DiagnosisId id,
@@ -35,7 +33,7 @@ record Failure(
         List<Condition> proof,
         List<Condition> exclusions,
         String description,
-        String explanation,
+        @Nullable String explanation,
         List<Advice> advice,
         boolean thenStart,
         String warning,
@@ -46,63 +44,63 @@ record Failure(
         advice = List.copyOf(advice);
     }
 
-    /** How much a failure explains. If several are found, the most severe one is taken as the cause. */
+    /** The impact of a failure, most severe first. The most severe finding is reported as the cause. */
     enum Severity {
-        /** etcd cannot run, or must not. */
+        /** etcd cannot or must not run. */
         FATAL,
-        /** etcd could run but does not, or it runs but cannot take part. */
+        /** etcd is down although it could run, or it runs but cannot participate in the cluster. */
         BLOCKING,
-        /** etcd works, but something is rejected or about to fail. */
+        /** etcd works, but some requests are rejected or a failure is imminent. */
         IMPAIRING,
-        /** etcd works, but something is worth a look. */
+        /** etcd works, but the finding deserves attention. */
         HINT
     }
 
-    /** How a failure relates to the others that are found with it. */
+    /** Determines whether other findings make a failure redundant. */
     enum Kind {
         CAUSE,
         /** The member's data is missing or unusable, so etcd must not be started. */
         DATA,
-        /** Only says how the unit came to be down, which is beside the point if the data is unusable. */
+        /** Describes only how the unit stopped, which is irrelevant if the data is unusable. */
         UNIT_STATE,
-        /** Explains the line with which etcd exited, without a pattern for that line. */
+        /** Explains etcd's exit line without a log pattern. */
         EXIT,
         /** Like {@link #EXIT}, but only reported if no other failure explains the exit. */
         FALLBACK
     }
 
-    /** Steps that depend on the evidence. */
+    /** Produces next steps that depend on the evidence. */
     @FunctionalInterface
     interface Advice {
         List<String> steps(Evidence evidence);
     }
 
-    /** Builds a failure for the catalogue. {@link #warning} is the last step. */
+    /** Builds a catalog entry. {@link #warning} completes it. */
     static final class Builder {
         private final DiagnosisId id;
         private final Severity severity;
         private final List<Pattern> logPatterns = new ArrayList<>();
-        private final List<Advice> nextStep = new ArrayList<>();
+        private final List<Advice> advice = new ArrayList<>();
         private Kind kind = Kind.CAUSE;
         private List<Condition> exclusions = List.of();
         private boolean thenStart;
         private List<Condition> preconditions = List.of(Evidence::notServing);
         private List<Condition> proof = List.of();
         private String description = "";
-        private String explanation = "";
+        private @Nullable String explanation;
 
         Builder(DiagnosisId id, Severity severity) {
             this.id = id;
             this.severity = severity;
         }
 
-        /** Regular expressions, each for a part of one line. */
-        Builder logPatterns(String... lines) {
-            Stream.of(lines).map(Pattern::compile).forEach(logPatterns::add);
+        /** Adds regular expressions that each match part of a log line. */
+        Builder logPatterns(String... regexes) {
+            Stream.of(regexes).map(Pattern::compile).forEach(logPatterns::add);
             return this;
         }
 
-        /** Replaces the default need, which is that the member is not healthy. */
+        /** Replaces the default precondition, {@link Evidence#notServing}. */
         Builder preconditions(Condition... conditions) {
             preconditions = List.of(conditions);
             return this;
@@ -113,7 +111,7 @@ record Failure(
             return this;
         }
 
-        /** The failure exists exactly if these conditions hold. A line of the log is only a trace of it. */
+        /** Uses the conditions as both the proof and the preconditions. */
         Builder definedBy(Condition... conditions) {
             return preconditions(conditions).provenBy(conditions);
         }
@@ -142,8 +140,8 @@ record Failure(
             return nextStep(evidence -> List.of(step));
         }
 
-        Builder nextStep(Advice advice) {
-            nextStep.add(advice);
+        Builder nextStep(Advice steps) {
+            advice.add(steps);
             return this;
         }
 
@@ -163,7 +161,7 @@ record Failure(
                     exclusions,
                     description,
                     explanation,
-                    nextStep,
+                    advice,
                     thenStart,
                     text,
                     recovery);

@@ -10,17 +10,17 @@ import java.util.Collection;
 import java.util.Comparator;
 import java.util.Optional;
 
-/** The last change of a file that etcd depends on: of its content, owner or mode. */
+/** The last change to the content, owner or mode of a file that etcd depends on. */
 record FileChange(Path file, Instant time) {
 
-    /** The latest change of any of the files. Those that do not exist or cannot be inspected are skipped. */
+    /** Returns the latest change among the files, skipping those that are missing or inaccessible. */
     static Optional<FileChange> latest(Collection<Path> files) {
         return files.stream().flatMap(file -> of(file).stream()).max(Comparator.comparing(FileChange::time));
     }
 
     private static Optional<FileChange> of(Path file) {
         try {
-            // Unlike the modification time, this is not preserved by a copy or by a package manager.
+            // Unlike the mtime, the ctime is not preserved by a copy or a package manager.
             return Optional.of(new FileChange(file, ((FileTime) Files.getAttribute(file, "unix:ctime")).toInstant()));
         } catch (IOException e) {
             return Optional.empty();

@@ -12,15 +12,15 @@ import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
 /**
- * The log of one etcd process: how far it got, and why it exited. It depends only on the order in which etcd starts
- * (etcdmain/etcd.go, embed/etcd.go), not on what went wrong. Under systemd, capnslog, the default logger of
- * 3.4, writes bare messages without time, level or package.
+ * The log of one etcd invocation: which startup stage it reached and why it exited. The analysis depends only on etcd's
+ * startup sequence (etcdmain/etcd.go, embed/etcd.go), not on specific errors. Under systemd, capnslog, the default
+ * logger of 3.4, writes bare messages without a timestamp, level or package.
  */
 record InvocationLog(List<String> lines) {
 
-    /** How far etcd got, in the order of its start. */
+    /** The stages of etcd's startup, in order. */
     enum Stage {
-        /** The log does not show it, because the log level is too high or the beginning is missing. */
+        /** The log level is too high, or the beginning of the log is missing. */
         UNKNOWN,
         /** etcd has not opened its data yet. */
         CONFIGURING,
@@ -28,7 +28,7 @@ record InvocationLog(List<String> lines) {
         RUNNING
     }
 
-    /** etcd prints these before it has set up its logger, so at any log level. */
+    /** etcd prints these errors before it configures its logger, so they appear at any log level. */
     private static final String PARSE_ERROR_REGEX =
             "failed to verify flags|error verifying flags|conflicting environment variable"
                     + "|\"level\":\"fatal\".*\"caller\":\"flags/|^flag provided but not defined|^flag needs an argument"
@@ -45,29 +45,29 @@ record InvocationLog(List<String> lines) {
     private static final Pattern EXIT = Pattern.compile(PARSE_ERROR_REGEX + "|" + CRASH_REGEX
             + "|^(?:\\S+ \\S+ )?C \\| |^\\{\"level\":\"fatal\"|^\\S+ (?:fatal|panic) ");
 
-    /** A line of one of etcd's loggers: zap with JSON, zap for the console, or capnslog. */
+    /** Matches the formats of etcd's loggers: zap JSON, zap console and capnslog. */
     private static final Pattern ETCD_LOG_LINE =
             Pattern.compile("^\\{\"level\":|^\\d{4}-\\d\\d-\\d\\d[T ]|^[A-Z] \\| |^raft|^\\[WARNING\\] ");
 
     private static final Pattern SYSTEMD_LINE =
             Pattern.compile("^\\S+\\.service: |^(?:Starting|Started|Stopping|Stopped|Failed to start) ");
 
-    /** More lines than this are not the error of a wrapper, but the end of a long log. */
+    /** Longer output is assumed to be the tail of etcd's log rather than an error from a wrapper. */
     private static final int MAX_WRAPPER_LINES = 10;
 
     private static final Pattern MEMBERSHIP_CHANGE = Pattern.compile(
             "\"msg\":\"(?:added|removed|updated) member\"|(?:^|membership: )(?:added|removed|updated) member ");
 
-    /** A peer may tell etcd of its removal before etcd applies it. */
+    /** A peer may notify etcd of its removal before etcd applies the change. */
     private static final Pattern REMOVED = Pattern.compile("has been permanently removed from the cluster");
 
-    /** Only zap's time: capnslog writes no time zone. */
+    /** Matches only zap timestamps, because capnslog omits the time zone. */
     private static final Pattern TIMESTAMP = Pattern.compile("^\\{\"level\":\"\\w+\",\"ts\":\"([^\"]+)\"");
 
     private static final DateTimeFormatter ZAP_TIME =
             DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss[.SSSSSS][.SSS]XX", Locale.ROOT);
 
-    /** The latest run in lines that may cover several. */
+    /** Returns the latest invocation in lines that may span several. */
     static InvocationLog fromLatest(List<String> lines) {
         return new InvocationLog(lines.subList(Math.max(0, lastIndexOf(INVOCATION_START, lines)), lines.size()));
     }
@@ -79,7 +79,7 @@ record InvocationLog(List<String> lines) {
         if (contains(DATA_LOADING)) {
             return Stage.LOADING_DATA;
         }
-        // If no line is etcd's, a wrapper or the loader has failed.
+        // If etcd logged nothing, a wrapper or the dynamic loader has failed.
         boolean neverRan = lastMessage().isPresent()
                 && lines.size() <= MAX_WRAPPER_LINES
                 && !contains(ETCD_LOG_LINE)
@@ -88,12 +88,12 @@ record InvocationLog(List<String> lines) {
         return neverRan || contains(INVOCATION_START) ? Stage.CONFIGURING : Stage.UNKNOWN;
     }
 
-    /** The line with which etcd gave up. */
+    /** Returns the first fatal error. */
     Optional<String> exitLine() {
         return lines.stream().filter(line -> EXIT.matcher(line).find()).findFirst();
     }
 
-    /** The last line, if it has no level that shows whether it is an error. */
+    /** Returns the last line if it has no log level and therefore may be an error. */
     Optional<String> lastMessage() {
         return lines.stream()
                 .filter(line -> !line.isBlank() && !SYSTEMD_LINE.matcher(line).find())
@@ -101,12 +101,12 @@ record InvocationLog(List<String> lines) {
                 .filter(line -> !ETCD_LOG_LINE.matcher(line).find());
     }
 
-    /** Whether etcd panicked, as opposed to exiting with an error. */
+    /** Returns whether etcd panicked, as opposed to exiting with an error. */
     boolean hasCrashed() {
         return contains(CRASH);
     }
 
-    /** The lines since the members last changed. Earlier ones may be about a member that no longer exists. */
+    /** Returns the lines after the last membership change. Earlier lines may refer to a removed member. */
     List<String> linesSinceMembershipChange() {
         int change = lastIndexOf(MEMBERSHIP_CHANGE, lines);
         // etcd may still apply entries while it shuts down.
@@ -118,7 +118,7 @@ record InvocationLog(List<String> lines) {
         return lines.subList(Math.min(change + 1, exit), lines.size());
     }
 
-    /** When a line was logged; empty if it does not say. */
+    /** Returns the timestamp of a line, or empty if it has none. */
     static Optional<Instant> parseTimestamp(String line) {
         Matcher matcher = TIMESTAMP.matcher(line);
         try {

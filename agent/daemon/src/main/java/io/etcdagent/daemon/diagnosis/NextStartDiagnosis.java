@@ -11,7 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 
-/** Adds to a diagnosis, which is about the present, what the preflight finds about etcd's next start. */
+/** Merges the preflight findings about etcd's next start into a diagnosis of its current state. */
 public final class NextStartDiagnosis {
 
     private static final Set<Kind> DATA_FINDINGS = Set.of(Kind.NO_DATA, Kind.NO_DATABASE, Kind.WRONG_DATA);
@@ -27,9 +27,9 @@ public final class NextStartDiagnosis {
         for (PreflightFinding finding : preflight.findings()) {
             switch (finding.severity()) {
                 case UNKNOWN -> skippedChecks.add(finding.message());
-                // Any other advice ends in a start, which would be refused.
+                // Listed first, because other advice ends with a start that would be refused.
                 case HARMFUL -> {
-                    // If etcd has said why it has no data, that advice is more specific, and ends in no start.
+                    // If etcd has logged why it has no data, that diagnosis is more specific and suggests no start.
                     boolean explained = dataDiagnosed || (finding.kind() == Kind.NO_DATA && exitQuoted);
                     if (!explained || !DATA_FINDINGS.contains(finding.kind())) {
                         findings.add(0, toView(finding));
@@ -40,7 +40,7 @@ public final class NextStartDiagnosis {
                         findings.add(toView(finding));
                     }
                 }
-                // An ignored setting may be why etcd fails, but it is no fault in a healthy member.
+                // An ignored setting may explain a failure, but is not worth reporting for a healthy member.
                 case WARNING -> {
                     if (!report.healthy()) {
                         findings.add(toView(finding));
@@ -71,7 +71,7 @@ public final class NextStartDiagnosis {
                 List.of(),
                 List.of(finding.remedy()),
                 finding.blocksRestart()
-                        ? "Do not start or restart etcd, or reboot this host, before this is fixed."
+                        ? "Do not start or restart etcd, or reboot this host, until this is fixed."
                         : "Do not replace the member because of this.",
                 dataFinding ? RecoveryAdvice.OPERATOR_DECISION : RecoveryAdvice.NOT_RECOMMENDED);
     }

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.Member;
@@ -20,7 +21,7 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 
 /**
- * Advice that depends on the state of the cluster. If several things are wrong, the steps are in an order in which no
+ * Next steps that depend on the state of the cluster. If there are several problems, the steps are ordered so that no
  * command is refused because of another problem.
  */
 final class NextSteps {
@@ -29,48 +30,51 @@ final class NextSteps {
 
     private NextSteps() {}
 
-    /** Starts etcd, unless that could bootstrap an empty cluster, or revive one that was rebuilt. */
+    /** Suggests a start, unless it could bootstrap an empty cluster or revive one that was rebuilt. */
     static String start(Evidence evidence) {
         if (OtherClusters.successor(evidence.cluster()).isPresent()) {
-            return "Another cluster has taken the place of this one. To go back to this one, stop etcd on the hosts of the other, then run here: etcd-agentctl start. To join the other: "
+            return "Another cluster has replaced this one. To return to this cluster, stop etcd on the hosts of the other one, then run etcd-agentctl start here. To join the other cluster: "
                     + OtherClusters.joinCommand(evidence.node().unitName());
         }
-        if (!DiskEvidence.dataPresent(evidence).unmet()) {
-            // While the agent waits for the member after a start of its own, it retries, and refuses another start.
-            boolean retrying = evidence.lastOperation()
-                    .filter(operation -> operation.state() == OperationState.RUNNING
-                            && operation.phase() == Phase.VERIFY
-                            && operation.kind() != OperationKind.REBUILD)
-                    .isPresent();
+        if (!DiskEvidence.dataPresent(evidence).isUnmet()) {
+            // While the agent verifies a start, it retries automatically and refuses another start.
+            LastOperation operation = evidence.lastOperation().orElse(null);
+            boolean retrying = operation != null
+                    && operation.state() == OperationState.RUNNING
+                    && operation.phase() == Phase.VERIFY
+                    && operation.kind() != OperationKind.REBUILD;
             return retrying
-                    ? "The agent then starts it by itself; see: etcd-agentctl status"
-                    : "Then start it: etcd-agentctl start";
+                    ? "The agent then starts etcd automatically. To check: etcd-agentctl status"
+                    : "Then start etcd: etcd-agentctl start";
         }
-        return evidence.hasJoined().met()
+        return evidence.hasJoined().isMet()
                 ? "Then check again: etcd-agentctl diagnose"
-                : "{data} holds no data. If this host was a member, replace it: " + RECOVER
+                : "{data} contains no data. If this host was a member, replace it with " + RECOVER
                         + ". Only to create a new cluster: systemctl start --no-block {unit}";
     }
 
-    /** For a member that has committed entries which the serving cluster lacks, as after force-new-cluster on a stale one. */
+    /**
+     * Returns the options for a member with committed entries that the serving cluster lacks, as after
+     * force-new-cluster on a stale member.
+     */
     static List<String> keepOrReplace(Evidence evidence) {
         String serving =
                 evidence.cluster().servingVoters().stream().map(Member::name).collect(Collectors.joining(", "));
         List<String> steps = new ArrayList<>(List.of(
-                "This member has writes that the cluster lacks. To keep them, and lose what the cluster has accepted since, run on the hosts of "
+                "This member has writes that the cluster lacks. To keep them and lose the cluster's later writes, run on "
                         + serving + ": systemctl stop {unit}",
-                "Then here: etcd-agentctl rebuild",
-                "Only to give up this member's writes instead, take the following steps."));
-        steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes given up'"));
+                "Then, on this host: etcd-agentctl rebuild",
+                "To discard this member's writes instead, follow the remaining steps."));
+        steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes discarded'"));
         return steps;
     }
 
-    /** Replaces the local member, whose data is unusable. */
+    /** Returns the steps that replace a local member with unusable data. */
     static List<String> replace(Evidence evidence) {
         return replace(evidence, RECOVER);
     }
 
-    /** The data is sound and may have writes that exist nowhere else, so the operator has to confirm. */
+    /** The data of a stray member is intact and may contain unique writes, so the operator must override a gate. */
     static List<String> replaceStray(Evidence evidence) {
         return replace(evidence, RECOVER + " --override data-unusable --reason 'stray cluster'");
     }
@@ -85,8 +89,8 @@ final class NextSteps {
                 .filter(member -> !evidence.isLocal(member))
                 .toList();
         if (others.stream().allMatch(Member::learner)) {
-            return List.of("This is the only voter. To restore a backup, which loses every later write:"
-                    + " etcd-agentctl rebuild --backup FILE");
+            return List.of(
+                    "This is the only voter. To restore a backup and lose all later writes: etcd-agentctl rebuild --backup FILE");
         }
         Optional<String> join = joinOtherCluster(evidence);
         if (join.isPresent()) {
@@ -96,51 +100,51 @@ final class NextSteps {
         long healthy = others.stream()
                 .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
-        boolean running = evidence.observation()
-                .unit()
-                .filter(unit -> unit.mainPid() != 0)
-                .isPresent();
-        if (running && !isNeededForQuorum(evidence, list)) {
+        if (isRunning(evidence) && !isNeededForQuorum(evidence, list)) {
             steps.add("Stop etcd: {stop}");
         }
         if (cluster.servingVoters().isEmpty()) {
-            steps.add("Replacing it needs a quorum. Wait if the other members can restore one; otherwise, on the host"
-                    + " with the newest data: etcd-agentctl rebuild --dry-run");
-            steps.add("After either, replace this member: " + command);
+            steps.add(
+                    "A replacement requires a quorum. Wait if the other members can restore it. Otherwise, on the host with the latest data: etcd-agentctl rebuild --dry-run");
+            steps.add("Once there is a quorum, replace this member: " + command);
             return steps;
         }
         if (healthy < list.quorum()) {
-            steps.add("Replacing it needs " + list.quorum() + " other healthy voters, but there are only " + healthy
-                    + ".");
+            steps.add(
+                    "A replacement requires " + list.quorum() + " other healthy voters (available: " + healthy + ").");
             if (others.stream().anyMatch(member -> !cluster.isServing(member))) {
-                steps.add("If the others can be started with their data, do that. On the hosts of "
-                        + unhealthyPeerLabels(evidence) + ": etcd-agentctl diagnose");
+                steps.add("If possible, start the other members with their data. On " + unhealthyPeerLabels(evidence)
+                        + ": etcd-agentctl diagnose");
             }
-            // A quorum serves, so the shortage comes from members that were rolled back. They would wait for each
+            // The cluster has a quorum, so the missing voters were rolled back. Their replacements would block each
             // other.
-            steps.add("To continue with the data that the serving members have, on one of their hosts: "
+            steps.add("To continue with the data of the serving members, run on one of their hosts: "
                     + RollbackDetector.ACCEPT_COMMAND);
-            steps.add("Then check again here: etcd-agentctl diagnose");
+            steps.add("Then check again on this host: etcd-agentctl diagnose");
             return steps;
         }
         others.stream()
                 .filter(member -> member.learner() || !member.isStarted())
                 .filter(member -> !evidence.hasLocalPeerUrl(member))
                 .forEach(member -> steps.add(resolveJoining(cluster, member)));
-        if (Evidence.alarm("CORRUPT").evaluate(evidence).met()) {
+        if (Evidence.alarm("CORRUPT").evaluate(evidence).isMet()) {
             steps.add("The CORRUPT alarm blocks the recovery. Compare the other members: {etcdctl} endpoint hashkv");
             steps.add("Only if all hashes are equal: {etcdctl} alarm disarm");
         }
-        if (Evidence.alarm("NOSPACE").evaluate(evidence).met()) {
-            // The restart lock needs a lease, which etcd refuses, and clearing the alarm needs every listed member.
+        if (Evidence.alarm("NOSPACE").evaluate(evidence).isMet()) {
+            // etcd rejects the lease for the restart lock, and clearing the alarm requires every listed member.
             evidence.localMember()
-                    .ifPresent(local -> steps.add("The NOSPACE alarm blocks the recovery, and cannot be cleared while"
+                    .ifPresent(local -> steps.add("The NOSPACE alarm blocks the recovery and cannot be cleared while"
                             + " this member is listed. Remove it: {etcdctl} member remove "
                             + local.id().hex()));
             steps.add("On the host of a healthy member: etcd-agentctl alarms clear");
         }
-        steps.add("Replace the member; its old data is kept: " + command);
+        steps.add("Replace the member (its old data is kept): " + command);
         return steps;
+    }
+
+    private static boolean isRunning(Evidence evidence) {
+        return evidence.observation().unit().map(unit -> unit.mainPid() != 0).orElse(false);
     }
 
     private static boolean isNeededForQuorum(Evidence evidence, MemberList list) {
@@ -161,13 +165,13 @@ final class NextSteps {
         return evidence.members().stream()
                 .filter(member -> !member.isStarted())
                 .map(member -> evidence.hasLocalPeerUrl(member)
-                        ? "Let this node join as member " + member.id().hex() + ": " + RECOVER + " --dry-run"
+                        ? "To join this node as member " + member.id().hex() + ": " + RECOVER + " --dry-run"
                         : "Start etcd at " + member.peerUrls() + ", or remove the member: {etcdctl} member remove "
                                 + member.id().hex())
                 .toList();
     }
 
-    /** When to wait and when to rebuild. Only the agent of each member knows the state of its data. */
+    /** Explains when to wait and when to rebuild. Only the agent of each member knows the state of its data. */
     static List<String> restoreQuorum(Evidence evidence) {
         Optional<String> join = joinOtherCluster(evidence);
         if (join.isPresent()) {
@@ -178,22 +182,24 @@ final class NextSteps {
                 .anyMatch(member -> !evidence.isLocal(member)
                         && evidence.cluster().status(member.id()).isEmpty());
         if (peerUnreachable) {
-            steps.add("See whether the other members still have their data. On their hosts: etcd-agentctl diagnose");
+            steps.add("Check whether the other members still have their data. On their hosts: etcd-agentctl diagnose");
         }
         if (evidence.members().size() != 1) {
-            steps.add("If they are running, check the network between the hosts, and the peer port in the firewall.");
+            steps.add(
+                    "If they are running, check the network between the hosts and the firewall rules for the peer port.");
         }
         String majority = evidence.cluster()
                 .members()
                 .map(list -> list.quorum() + " of " + list.voters().size() + " voters")
-                .orElse("most voters");
-        steps.add("Wait if " + majority + " can come back with their data: the quorum then returns without any loss.");
-        steps.add("Only if they cannot, on the host with the newest data: etcd-agentctl rebuild --dry-run");
+                .orElse("a majority of the voters");
+        steps.add("Wait if " + majority
+                + " can be restarted with their data. The quorum then returns without data loss.");
+        steps.add("Only if they cannot, on the host with the latest data: etcd-agentctl rebuild --dry-run");
         steps.add("If no member has usable data: etcd-agentctl rebuild --backup FILE --dry-run");
         return steps;
     }
 
-    /** If this cluster has no quorum and another one is live, it has been rebuilt already. */
+    /** If this cluster has no quorum and another one is serving, it has already been rebuilt. */
     private static Optional<String> joinOtherCluster(Evidence evidence) {
         return evidence.cluster().servingVoters().isEmpty()
                 ? OtherClusters.conflict(evidence.cluster(), evidence.node().unitName())
@@ -201,10 +207,10 @@ final class NextSteps {
                 : Optional.empty();
     }
 
-    /** For commands that need every member. */
+    /** Returns the step that must precede a command that requires all members. */
     static List<String> repairOthersFirst(Evidence evidence) {
-        return evidence.otherMemberNotServing().met()
-                ? List.of("First, on the hosts of " + unhealthyPeerLabels(evidence) + ": etcd-agentctl diagnose")
+        return evidence.otherMemberNotServing().isMet()
+                ? List.of("First, on " + unhealthyPeerLabels(evidence) + ": etcd-agentctl diagnose")
                 : List.of();
     }
 
@@ -216,12 +222,12 @@ final class NextSteps {
                     .remedy(evidence.node().unitName()));
         }
         if (evidence.localId().flatMap(evidence.cluster()::status).isPresent()) {
-            return List.of("This member is not the stray one. On the hosts of " + unhealthyPeerLabels(evidence)
+            return List.of("This member belongs to the expected cluster. On " + unhealthyPeerLabels(evidence)
                     + ": etcd-agentctl diagnose");
         }
-        return evidence.observation().unit().filter(unit -> unit.mainPid() != 0).isPresent()
+        return isRunning(evidence)
                 ? List.of("To see which cluster its data belongs to: {stop}; etcd-agentctl diagnose")
-                : List.of("See which cluster has a quorum. On the other members' hosts: etcd-agentctl health");
+                : List.of("Check which cluster has a quorum. On the other members' hosts: etcd-agentctl health");
     }
 
     private static String unhealthyPeerLabels(Evidence evidence) {
@@ -234,8 +240,8 @@ final class NextSteps {
     }
 
     /**
-     * etcdctl for the voters that serve, so that it works on this host while its own member is down. Variables are used
-     * because etcdctl rejects a flag if the operator's shell already has the variable.
+     * Returns an etcdctl command that targets the serving voters, so that it works while the local member is down. It
+     * uses variables because etcdctl rejects a flag whose variable is already set in the operator's shell.
      */
     static String etcdctl(Evidence evidence) {
         ClusterView cluster = evidence.cluster();

@@ -1,7 +1,6 @@
 /**
- * Why the local member is down or unhealthy. {@code FailureCatalog} contains every known failure: what etcd logs,
- * what else must hold, what it means and what to do. {@code Diagnostics} gathers the evidence, and {@code Diagnosis}
- * compares it with the catalogue.
+ * Diagnoses why the local member is down or unhealthy. {@code Diagnostics} collects the evidence, and {@code Diagnosis}
+ * matches it against the known failures in {@code FailureCatalog}.
  */
 @NullMarked
 package io.etcdagent.daemon.diagnosis;

@@ -25,10 +25,6 @@ public record PreflightReport(List<PreflightFinding> findings) {
                 .toList();
     }
 
-    public static PreflightReport of(PreflightFinding... findings) {
-        return new PreflightReport(List.of(findings));
-    }
-
     /** The findings because of which etcd must not be started. */
     public List<PreflightFinding> startBlockers() {
         return findings.stream().filter(PreflightFinding::blocksStart).toList();

@@ -4,12 +4,13 @@ import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.exits;
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
 
 import io.etcdagent.daemon.diagnosis.FaultyCluster.ClusterKind;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.testkit.TestCertificates;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.nio.file.Path;
 import java.util.List;
 
-/** Certificates that one side rejects. */
+/** Scenarios with rejected or missing certificates. */
 final class CertificateScenarios {
 
     private CertificateScenarios() {}
@@ -20,20 +21,20 @@ final class CertificateScenarios {
                         "certificates-expired",
                         ClusterKind.TLS,
                         CertificateScenarios::useExpiredCertificate,
-                        // The peers reject it. Which alert they send depends on the version of Go that etcd was built
-                        // with.
+                        // The TLS alert from the peers depends on the Go version that etcd was built with.
                         keepsRunning("remote error: tls: (bad|expired) certificate")
-                                .diagnosedWithoutLogAs("certificate-expired")),
+                                .diagnosedWithoutLogAs(DiagnosisId.CERTIFICATE_EXPIRED)),
                 FailureScenario.of(
                         "wrong-authority",
                         ClusterKind.TLS,
                         CertificateScenarios::trustWrongCa,
-                        keepsRunning("certificate signed by unknown authority").diagnosedAs("certificate-authority")),
+                        keepsRunning("certificate signed by unknown authority")
+                                .diagnosedAs(DiagnosisId.CERTIFICATE_AUTHORITY)),
                 FailureScenario.of(
                         "certificate-missing",
                         ClusterKind.TLS,
                         CertificateScenarios::useMissingCertificate,
-                        exits(1, "no such file or directory").diagnosedAs("tls-files")));
+                        exits(1, "no such file or directory").diagnosedAs(DiagnosisId.TLS_FILES)));
     }
 
     private static void useExpiredCertificate(FaultyCluster cluster) {
@@ -52,7 +53,7 @@ final class CertificateScenarios {
 
     private static void trustWrongCa(FaultyCluster cluster) {
         Path wrongCa = TestCertificates.create(
-                        cluster.faultyMember().stateDirectory().resolve("foreign"))
+                        cluster.faultyMember().stateDirectory().resolve("wrong-ca"))
                 .ca();
         cluster.faultyMember().set("trusted-ca-file", wrongCa.toString());
         cluster.faultyMember().set("peer-trusted-ca-file", wrongCa.toString());
@@ -65,7 +66,7 @@ final class CertificateScenarios {
                         "peer-cert-file",
                         cluster.faultyMember()
                                 .stateDirectory()
-                                .resolve("nowhere.pem")
+                                .resolve("missing.pem")
                                 .toString());
         cluster.faultyMember().start();
     }

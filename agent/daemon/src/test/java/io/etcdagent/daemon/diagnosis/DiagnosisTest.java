@@ -4,6 +4,38 @@ import static io.etcdagent.daemon.diagnosis.EvidenceFixture.crashLooping;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.disk;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.diskWithoutData;
 import static io.etcdagent.daemon.diagnosis.EvidenceFixture.unit;
+import static io.etcdagent.protocol.DiagnosisId.CA_NOT_RELOADED;
+import static io.etcdagent.protocol.DiagnosisId.CERTIFICATE_EXPIRED;
+import static io.etcdagent.protocol.DiagnosisId.CLUSTER_ID_MISMATCH;
+import static io.etcdagent.protocol.DiagnosisId.CORRUPT;
+import static io.etcdagent.protocol.DiagnosisId.CRASHED_LOADING_DATA;
+import static io.etcdagent.protocol.DiagnosisId.DATA_DIR_MISSING;
+import static io.etcdagent.protocol.DiagnosisId.DATA_DIR_NOT_SET;
+import static io.etcdagent.protocol.DiagnosisId.DATA_UNREADABLE;
+import static io.etcdagent.protocol.DiagnosisId.DISK_FULL;
+import static io.etcdagent.protocol.DiagnosisId.KILLED;
+import static io.etcdagent.protocol.DiagnosisId.LOST_WRITES;
+import static io.etcdagent.protocol.DiagnosisId.MEMBER_ID_MISMATCH;
+import static io.etcdagent.protocol.DiagnosisId.MEMBER_NOT_STARTED;
+import static io.etcdagent.protocol.DiagnosisId.NO_QUORUM;
+import static io.etcdagent.protocol.DiagnosisId.NO_SPACE;
+import static io.etcdagent.protocol.DiagnosisId.PORT_IN_USE;
+import static io.etcdagent.protocol.DiagnosisId.QUORUM_UNKNOWN;
+import static io.etcdagent.protocol.DiagnosisId.REMOVED;
+import static io.etcdagent.protocol.DiagnosisId.ROLLED_BACK;
+import static io.etcdagent.protocol.DiagnosisId.SETTINGS_REJECTED;
+import static io.etcdagent.protocol.DiagnosisId.SLOW_DISK;
+import static io.etcdagent.protocol.DiagnosisId.START_LIMIT;
+import static io.etcdagent.protocol.DiagnosisId.START_TIMED_OUT;
+import static io.etcdagent.protocol.DiagnosisId.STOPPED;
+import static io.etcdagent.protocol.DiagnosisId.STOPPED_FOR_MAINTENANCE;
+import static io.etcdagent.protocol.DiagnosisId.STRAY_MEMBER;
+import static io.etcdagent.protocol.DiagnosisId.UNIT_MASKED;
+import static io.etcdagent.protocol.DiagnosisId.UNIT_SETUP_FAILED;
+import static io.etcdagent.protocol.DiagnosisId.UNIT_UNUSABLE;
+import static io.etcdagent.protocol.DiagnosisId.UNKNOWN_ERROR;
+import static io.etcdagent.protocol.DiagnosisId.V2_LEFTOVERS;
+import static io.etcdagent.protocol.DiagnosisId.WIPED;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -21,6 +53,7 @@ import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -39,32 +72,33 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What the diagnosis concludes from the log and from what was seen of the unit, the disk and the cluster. */
 final class DiagnosisTest {
 
-    private static final String ROLLED_BACK = "panic: tocommit(16152654) is out of range [lastIndex(16061986)]. Was the"
-            + " raft log corrupted, truncated, or lost?";
-    private static final String WIPED =
+    private static final String ROLLED_BACK_LINE =
+            "panic: tocommit(16152654) is out of range [lastIndex(16061986)]. Was the"
+                    + " raft log corrupted, truncated, or lost?";
+    private static final String WIPED_LINE =
             "panic: tocommit(61) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?";
-    private static final String REMOVED =
+    private static final String REMOVED_LINE =
             "2026-11-27 01:00:00.000000 E | etcdserver: the member has been permanently removed from the cluster";
-    private static final String BOOTSTRAPPED = "{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"member"
-            + " 564a16b01590ef68 has already been bootstrapped\"}";
-    private static final String SLOW =
+    private static final String BOOTSTRAPPED_LINE =
+            "{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"member"
+                    + " 564a16b01590ef68 has already been bootstrapped\"}";
+    private static final String SLOW_LINE =
             "{\"level\":\"warn\",\"msg\":\"apply request took too long\",\"took\":\"231ms\"}";
-    private static final String TIMED_OUT =
+    private static final String TIMED_OUT_LINE =
             "2026-11-27 01:00:00.000000 E | etcdserver: publish error: etcdserver: request timed out";
-    private static final String UNKNOWN_FLAG = "flag provided but not defined: -enable-v2";
+    private static final String UNKNOWN_FLAG_LINE = "flag provided but not defined: -enable-v2";
     private static final String CONFIGURING_LINE = "{\"level\":\"info\",\"msg\":\"configuring peer listeners\"}";
     private static final String LOADING_DATA_LINE = "{\"level\":\"info\",\"msg\":\"starting an etcd server\"}";
     private static final String SERVER_START_LINE = "{\"level\":\"info\",\"msg\":\"starting etcd server\"}";
-    private static final UnitState RUNNING =
+    private static final UnitState RUNNING_UNIT =
             new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
-    private static final UnitState STOPPED = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
+    private static final UnitState STOPPED_UNIT = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
 
     @Test
     void diagnose_healthyMember_findsNothing() {
-        DiagnosisReport diagnosis = assertFindings("", cluster().logged("all is well"));
+        DiagnosisReport diagnosis = assertFindings(List.of(), healthy().logged("ready to serve client requests"));
 
         assertTrue(diagnosis.healthy());
         assertEquals(List.of(), diagnosis.ruledOut());
@@ -76,16 +110,17 @@ final class DiagnosisTest {
     @Test
     void diagnose_replacedCa_isNotQuorumLoss() {
         assertFindings(
-                "ca-not-reloaded",
-                cluster()
-                        .cluster(sample -> IntStream.rangeClosed(1, 3)
-                                .forEach(member -> sample.tlsFails(member, TlsFailure.STALE_CA))));
+                List.of(CA_NOT_RELOADED),
+                healthy()
+                        .cluster(cluster -> IntStream.rangeClosed(1, 3)
+                                .forEach(member -> cluster.tlsFails(member, TlsFailure.STALE_CA))));
     }
 
     @Test
     void diagnose_lostWrites_suggestsAcceptCommand() {
         FindingView cause = cause(assertFindings(
-                "lost-writes", cluster().cluster(sample -> sample.rolledBack(1).lostWrites("Writes were lost."))));
+                List.of(LOST_WRITES),
+                healthy().cluster(cluster -> cluster.rolledBack(1).lostWrites("Writes were lost."))));
 
         assertTrue(cause.nextSteps().get(0).contains(RollbackDetector.ACCEPT_COMMAND), cause::toString);
     }
@@ -93,29 +128,29 @@ final class DiagnosisTest {
     @Test
     void diagnose_rollbackPanic_recommendsRecovery() {
         FindingView cause = assertRecoverable(
-                "rolled-back slow-disk", crashLooping(3, 2).logged(SLOW, ROLLED_BACK, "goroutine 1 [running]:"));
+                List.of(ROLLED_BACK, SLOW_DISK),
+                crashLooping(3, 2).logged(SLOW_LINE, ROLLED_BACK_LINE, "goroutine 1 [running]:"));
 
-        assertEquals(ROLLED_BACK, cause.evidence());
+        assertEquals(ROLLED_BACK_LINE, cause.evidence());
         assertTrue(cause.diagnosis().contains("m1 (8000000000000001)"), cause.diagnosis());
         assertTrue(cause.nextSteps().toString().contains("etcd-agentctl recover"), cause::toString);
         assertTrue(cause.avoid().contains("--force-new-cluster"), cause.avoid());
     }
 
-    /** etcd itself has not logged a single line. */
+    /** etcd logs nothing in this case. */
     @Test
     void diagnose_unitSetupFailure_namesSetting() {
-        FindingView cause = cause(assertFindings("unit-setup-failed", crashLooping(3, 200)));
+        FindingView cause = cause(assertFindings(List.of(UNIT_SETUP_FAILED), crashLooping(3, 200)));
 
         String reasons = cause.reasons().toString();
         assertTrue(
-                reasons.matches(".*WorkingDirectory= of etcd.service.*install -d -o USER /var/lib/etcd-data.*"),
-                reasons);
-        assertFindings("unit-setup-failed", crashLooping(3, 238));
+                reasons.matches(".*etcd.service.*WorkingDirectory=.*install -d -o USER /var/lib/etcd-data.*"), reasons);
+        assertFindings(List.of(UNIT_SETUP_FAILED), crashLooping(3, 238));
     }
 
     @Test
     void diagnose_unknownPanic_isOnlyAFallback() {
-        String panic = "panic: a reason that nobody has written down";
+        String panic = "panic: unrecognized error";
         EvidenceFixture unknown = crashLooping(3, 2)
                 .logged(
                         panic,
@@ -126,40 +161,43 @@ final class DiagnosisTest {
                         "main.main()",
                         "\tgo.etcd.io/etcd/main.go:28 +0x17");
 
-        assertEquals(List.of(panic), assertFindings("unknown-error", unknown).logTail());
+        assertEquals(
+                List.of(panic), assertFindings(List.of(UNKNOWN_ERROR), unknown).logTail());
         assertFindings(
-                "port-in-use",
+                List.of(PORT_IN_USE),
                 crashLooping(3, 1).logged("listen tcp 10.0.0.1:2380: bind: address already in use", panic));
     }
 
     @Test
     void diagnose_healthyMember_rulesOutOldLogLines() {
-        DiagnosisReport diagnosis = assertFindings("", cluster().logged(ROLLED_BACK, SLOW, BOOTSTRAPPED, TIMED_OUT));
+        DiagnosisReport diagnosis = assertFindings(
+                List.of(), healthy().logged(ROLLED_BACK_LINE, SLOW_LINE, BOOTSTRAPPED_LINE, TIMED_OUT_LINE));
 
         assertTrue(diagnosis.healthy());
-        assertRuledOut("wiped rolled-back no-quorum slow-disk", "is healthy now", diagnosis);
+        assertRuledOut(List.of(WIPED, ROLLED_BACK, NO_QUORUM, SLOW_DISK), "is healthy", diagnosis);
     }
 
     @Test
     void diagnose_autoRestart_usesPreviousInvocation() {
-        assertFindings("rolled-back", crashLooping(3, 2).logged("starting").loggedBefore(ROLLED_BACK));
+        assertFindings(
+                List.of(ROLLED_BACK), crashLooping(3, 2).logged("starting").loggedBefore(ROLLED_BACK_LINE));
     }
 
     @Test
     void diagnose_emptyWal_isWipedOnlyWithoutSnapshot() {
         DiskEvidence freshWal = disk(DirectoryState.NOT_EMPTY, 1, OptionalLong.empty(), 50_000_000_000L);
-        assertRecoverable("wiped", crashLooping(3, 2).disk(freshWal).logged(WIPED));
+        assertRecoverable(List.of(WIPED), crashLooping(3, 2).disk(freshWal).logged(WIPED_LINE));
 
         DiagnosisReport contradicted =
-                assertFindings("unknown-error", crashLooping(3, 2).logged(WIPED));
-        assertRuledOut("wiped", "snapshot at index 100", contradicted);
+                assertFindings(List.of(UNKNOWN_ERROR), crashLooping(3, 2).logged(WIPED_LINE));
+        assertRuledOut(List.of(WIPED), "snapshot at index 100", contradicted);
         assertFalse(contradicted.healthy());
     }
 
     @ParameterizedTest
     @EnumSource(names = {"EMPTY", "MISSING"})
     void diagnose_knownMemberWithoutData_isWiped(DirectoryState state) {
-        FindingView cause = assertRecoverable("wiped", crashLooping(3, 1).disk(diskWithoutData(state)));
+        FindingView cause = assertRecoverable(List.of(WIPED), crashLooping(3, 1).disk(diskWithoutData(state)));
 
         assertTrue(cause.nextSteps().get(0).contains("findmnt --target /var/lib/etcd"));
     }
@@ -169,21 +207,21 @@ final class DiagnosisTest {
     void diagnose_wipedMember_neverSuggestsStart(DirectoryState state) {
         for (boolean quorum : List.of(true, false)) {
             for (EvidenceFixture fixture : List.of(
-                    down(STOPPED),
-                    down(STOPPED).stoppedForMaintenance(),
+                    down(STOPPED_UNIT),
+                    down(STOPPED_UNIT).stoppedForMaintenance(),
                     down(failed("signal", 9)),
                     down(failed("timeout", 0)),
                     down(failed("start-limit-hit", 1)),
                     down(failed("exit-code", 200)),
-                    crashLooping(3, 1).logged(BOOTSTRAPPED),
-                    crashLooping(3, 2).logged(UNKNOWN_FLAG))) {
+                    crashLooping(3, 1).logged(BOOTSTRAPPED_LINE),
+                    crashLooping(3, 2).logged(UNKNOWN_FLAG_LINE))) {
                 if (!quorum) {
                     fixture.cluster(DiagnosisTest::loseQuorum);
                 }
                 DiagnosisReport diagnosis =
                         Diagnosis.of(fixture.disk(diskWithoutData(state)).evidence());
 
-                assertEquals("wiped", cause(diagnosis).id(), diagnosis::toString);
+                assertEquals(WIPED.wireName(), cause(diagnosis).id(), diagnosis::toString);
                 assertEquals(RecoveryAdvice.RECOMMENDED, cause(diagnosis).recovery());
                 assertFalse(steps(diagnosis).matches("(?s).*ctl start.*"), diagnosis::toString);
                 assertEquals(!quorum, steps(diagnosis).contains("etcd-agentctl rebuild"), diagnosis::toString);
@@ -193,18 +231,19 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_unknownHostWithoutData_omitsAgentStart() {
-        EvidenceFixture unknown = down(STOPPED)
+        EvidenceFixture unknown = down(STOPPED_UNIT)
                 .disk(diskWithoutData(DirectoryState.EMPTY))
                 .cluster(cluster -> cluster.noMemberList().local(Optional.empty()));
 
-        assertFalse(steps(assertFindings("stopped", unknown)).contains("etcd-agentctl start"));
-        assertTrue(steps(assertFindings("stopped", down(STOPPED))).contains("etcd-agentctl start"));
+        assertFalse(steps(assertFindings(List.of(STOPPED), unknown)).contains("etcd-agentctl start"));
+        assertTrue(steps(assertFindings(List.of(STOPPED), down(STOPPED_UNIT))).contains("etcd-agentctl start"));
     }
 
     @Test
     void diagnose_agentRetryingStart_omitsStart() {
         assertFalse(steps(assertFindings(
-                        "settings-rejected", crashLooping(3, 2).restarting().logged(UNKNOWN_FLAG)))
+                        List.of(SETTINGS_REJECTED),
+                        crashLooping(3, 2).restarting().logged(UNKNOWN_FLAG_LINE)))
                 .contains("etcd-agentctl start"));
     }
 
@@ -222,20 +261,20 @@ final class DiagnosisTest {
     void diagnose_unreachableMembers_doNotProveQuorumLoss() {
         for (Liveness liveness : List.of(Liveness.ALIVE, Liveness.UNKNOWN)) {
             assertFindings(
-                    "quorum-unknown",
-                    cluster()
-                            .logged(TIMED_OUT)
+                    List.of(QUORUM_UNKNOWN),
+                    healthy()
+                            .logged(TIMED_OUT_LINE)
                             .cluster(cluster -> cluster.unreachable(1, liveness)
                                     .unreachable(2, liveness)
                                     .unreachable(3)));
         }
-        // A refused login: they return their status, with a leader, but no key.
+        // If authentication fails, the members return a status with a leader but reject reads.
         assertFindings(
-                "quorum-unknown",
-                cluster().cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3)));
+                List.of(QUORUM_UNKNOWN),
+                healthy().cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3)));
         assertFindings(
-                "no-quorum",
-                cluster()
+                List.of(NO_QUORUM),
+                healthy()
                         .cluster(cluster -> cluster.readFails(1)
                                 .reportsLeader(1, MemberId.NONE)
                                 .unreachable(2, Liveness.UNKNOWN)
@@ -245,17 +284,17 @@ final class DiagnosisTest {
     @ParameterizedTest
     @ValueSource(
             strings = {
-                UNKNOWN_FLAG,
+                UNKNOWN_FLAG_LINE,
                 "/bin/bash: line 1: /usr/local/bin/etcd: No such file or directory",
-                "2026-12-25 20:56:39.089448 I | etcdmain: etcd Version: 3.4.23\n2026-12-25 20:56:39.089841 C | etcdmain: new words",
-                CONFIGURING_LINE + "\n{\"level\":\"fatal\",\"msg\":\"new words\"}",
-                CONFIGURING_LINE + "\npanic: new words"
+                "2026-12-25 20:56:39.089448 I | etcdmain: etcd Version: 3.4.23\n2026-12-25 20:56:39.089841 C | etcdmain: unrecognized error",
+                CONFIGURING_LINE + "\n{\"level\":\"fatal\",\"msg\":\"unrecognized error\"}",
+                CONFIGURING_LINE + "\npanic: unrecognized error"
             })
     void diagnose_exitBeforeDataOpened_isSettingsRejected(String log) {
         String[] lines = log.split("\n", -1);
 
         FindingView cause = assertFindings(
-                "settings-rejected",
+                List.of(SETTINGS_REJECTED),
                 RecoveryAdvice.NOT_RECOMMENDED,
                 crashLooping(3, 1).logged(lines));
 
@@ -265,20 +304,23 @@ final class DiagnosisTest {
     @Test
     void diagnose_unknownCrash_dependsOnStartupStage() {
         assertFindings(
-                "crashed-loading-data",
+                List.of(CRASHED_LOADING_DATA),
                 RecoveryAdvice.OPERATOR_DECISION,
-                crashLooping(3, 2).logged(CONFIGURING_LINE, LOADING_DATA_LINE, "panic: new words"));
+                crashLooping(3, 2).logged(CONFIGURING_LINE, LOADING_DATA_LINE, "panic: unrecognized error"));
         assertFindings(
-                "unknown-error",
-                crashLooping(3, 2).logged(CONFIGURING_LINE, LOADING_DATA_LINE, SERVER_START_LINE, "panic: new words"));
-        assertFindings("unknown-error", crashLooping(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"new words\"}"));
+                List.of(UNKNOWN_ERROR),
+                crashLooping(3, 2)
+                        .logged(CONFIGURING_LINE, LOADING_DATA_LINE, SERVER_START_LINE, "panic: unrecognized error"));
+        assertFindings(
+                List.of(UNKNOWN_ERROR),
+                crashLooping(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"unrecognized error\"}"));
     }
 
     @Test
     void diagnose_badSettingAndLostDisk_reportsBoth() {
         assertFindings(
-                "wiped settings-rejected",
-                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).logged(UNKNOWN_FLAG));
+                List.of(WIPED, SETTINGS_REJECTED),
+                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).logged(UNKNOWN_FLAG_LINE));
     }
 
     @Test
@@ -288,16 +330,16 @@ final class DiagnosisTest {
         EvidenceFixture fixture = crashLooping(3, 1)
                 .disk(diskWithoutData(DirectoryState.MISSING))
                 .logged(CONFIGURING_LINE, LOADING_DATA_LINE, line);
-        assertFindings("wiped data-dir-missing", fixture);
+        assertFindings(List.of(WIPED, DATA_DIR_MISSING), fixture);
 
-        DiagnosisReport diagnosis = assertFindings("data-dir-not-set", fixture.setting("data-dir", ""));
+        DiagnosisReport diagnosis = assertFindings(List.of(DATA_DIR_NOT_SET), fixture.setting("data-dir", ""));
 
         assertEquals(
                 diagnosis,
                 NextStartDiagnosis.merge(
                         diagnosis,
-                        PreflightReport.of(
-                                new PreflightFinding(PreflightFinding.Kind.NO_DATA, "No data.", "Recover it"))));
+                        new PreflightReport(List.of(
+                                new PreflightFinding(PreflightFinding.Kind.NO_DATA, "No data.", "Recover it")))));
         assertTrue(steps(diagnosis).contains("ETCD_DATA_DIR"));
         assertFalse(steps(diagnosis).matches("(?s).*(chown|ctl start).*"));
     }
@@ -305,7 +347,7 @@ final class DiagnosisTest {
     @Test
     void diagnose_v2Data_suggestsAbortingRollout() {
         DiagnosisReport diagnosis = assertFindings(
-                "v2-leftovers",
+                List.of(V2_LEFTOVERS),
                 crashLooping(3, 2)
                         .logged(
                                 CONFIGURING_LINE,
@@ -321,14 +363,19 @@ final class DiagnosisTest {
     @Test
     void diagnose_ignoresLinesBeforeRestartOrMemberChange() {
         assertFindings(
-                "settings-rejected",
+                List.of(SETTINGS_REJECTED),
                 crashLooping(3, 2)
-                        .logged(CONFIGURING_LINE, LOADING_DATA_LINE, SERVER_START_LINE, ROLLED_BACK, UNKNOWN_FLAG));
+                        .logged(
+                                CONFIGURING_LINE,
+                                LOADING_DATA_LINE,
+                                SERVER_START_LINE,
+                                ROLLED_BACK_LINE,
+                                UNKNOWN_FLAG_LINE));
         assertFindings(
-                "settings-rejected",
-                crashLooping(3, 2).loggedBefore(ROLLED_BACK).logged(UNKNOWN_FLAG));
+                List.of(SETTINGS_REJECTED),
+                crashLooping(3, 2).loggedBefore(ROLLED_BACK_LINE).logged(UNKNOWN_FLAG_LINE));
         assertFindings(
-                "",
+                List.of(),
                 crashLooping(3, 1)
                         .loggedBefore(CONFIGURING_LINE, "bind: address already in use")
                         .logged(CONFIGURING_LINE, LOADING_DATA_LINE));
@@ -336,47 +383,53 @@ final class DiagnosisTest {
         String mismatch = "request cluster ID mismatch";
         String added = "{\"level\":\"info\",\"msg\":\"added member\"}";
         assertFindings(
-                "cluster-id-mismatch",
-                cluster()
+                List.of(CLUSTER_ID_MISMATCH),
+                healthy()
                         .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
                         .logged(added, mismatch));
         assertFindings(
-                "",
-                cluster()
+                List.of(),
+                healthy()
                         .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
                         .logged(mismatch, added));
     }
 
     @Test
     void diagnose_stalePeerErrors_doNotHideQuorumLoss() {
-        EvidenceFixture survivor = cluster()
+        EvidenceFixture survivor = healthy()
                 .cluster(cluster ->
                         cluster.readFails(1).unreachable(2).unreachable(3).alarmsUnavailable())
-                .logged("request cluster ID mismatch", "alarm CORRUPT raised by peer 1", SLOW);
+                .logged("request cluster ID mismatch", "alarm CORRUPT raised by peer 1", SLOW_LINE);
 
-        assertFindings("no-quorum", survivor);
+        assertFindings(List.of(NO_QUORUM), survivor);
         assertFindings(
-                "", cluster().cluster(cluster -> cluster.unreachable(3)).logged("remote error: tls: bad certificate"));
+                List.of(),
+                healthy().cluster(cluster -> cluster.unreachable(3)).logged("remote error: tls: bad certificate"));
     }
 
-    /** That is how 3.4 logs under systemd by default. */
+    /** By default, etcd 3.4 logs bare messages under systemd. */
     @Test
     void diagnose_bareMessages_detectsStartupStage() {
         String versionLine = "etcd Version: 3.4.23";
         String exited = "etcd.service: Failed with result 'exit-code'.";
         assertEquals(
-                "new words",
-                cause(assertFindings("settings-rejected", crashLooping(3, 1).logged(versionLine, "new words", exited)))
+                "unrecognized error",
+                cause(assertFindings(
+                                List.of(SETTINGS_REJECTED),
+                                crashLooping(3, 1).logged(versionLine, "unrecognized error", exited)))
                         .evidence());
-        assertFindings("unknown-error", crashLooping(3, 1).logged(versionLine, "name = m1", "new words"));
-        assertFindings("crashed-loading-data", crashLooping(3, 2).logged(versionLine, "name = m1", "panic: new words"));
         assertFindings(
-                "unknown-error",
+                List.of(UNKNOWN_ERROR), crashLooping(3, 1).logged(versionLine, "name = m1", "unrecognized error"));
+        assertFindings(
+                List.of(CRASHED_LOADING_DATA),
+                crashLooping(3, 2).logged(versionLine, "name = m1", "panic: unrecognized error"));
+        assertFindings(
+                List.of(UNKNOWN_ERROR),
                 crashLooping(3, 1)
                         .logged(Collections.nCopies(50, "the end of a long log").toArray(String[]::new)));
         assertFindings(
-                "",
-                cluster()
+                List.of(),
+                healthy()
                         .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
                         .logged("request cluster ID mismatch", "removed member 7 from cluster 8"));
     }
@@ -403,8 +456,8 @@ final class DiagnosisTest {
         assertTrue(stepsForLostDisk(cluster -> cluster.rolledBack(3)).contains(RollbackDetector.ACCEPT_COMMAND));
 
         String steps = steps(assertFindings(
-                "rolled-back",
-                down(RUNNING)
+                List.of(ROLLED_BACK),
+                down(RUNNING_UNIT)
                         .cluster(cluster -> cluster.reachable(1).rolledBack(1).unreachable(3))));
         assertTrue(steps.contains(RollbackDetector.ACCEPT_COMMAND), steps);
         assertFalse(steps.contains("systemctl stop"), "the quorum depends on this member");
@@ -412,7 +465,7 @@ final class DiagnosisTest {
 
     private static String stepsForLostDisk(Consumer<ClusterFixture> secondProblem) {
         EvidenceFixture fixture =
-                down(STOPPED).disk(diskWithoutData(DirectoryState.EMPTY)).cluster(secondProblem);
+                down(STOPPED_UNIT).disk(diskWithoutData(DirectoryState.EMPTY)).cluster(secondProblem);
         return String.join("\n", cause(Diagnosis.of(fixture.evidence())).nextSteps());
     }
 
@@ -420,84 +473,86 @@ final class DiagnosisTest {
         int index = 0;
         for (String part : parts) {
             index = text.indexOf(part, index);
-            assertTrue(index >= 0, () -> part + " is missing or too early in: " + text);
+            assertTrue(index >= 0, () -> part + " is missing or out of order in: " + text);
         }
     }
 
     @Test
     void diagnose_panicWithMissingOrWrongData_isNotRollback() {
         EvidenceFixture emptyDisk =
-                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).logged(ROLLED_BACK);
-        assertRuledOut("rolled-back", "is empty", assertFindings("wiped", emptyDisk));
+                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).logged(ROLLED_BACK_LINE);
+        assertRuledOut(List.of(ROLLED_BACK), "is empty", assertFindings(List.of(WIPED), emptyDisk));
 
         String mismatch = "2026-11-27 00:57:49.172878 E | rafthttp: streaming request ignored (ID mismatch got"
                 + " e60c2dacf6237ebd want 49518cbdcf640e60)";
         assertFindings(
-                "member-id-mismatch",
+                List.of(MEMBER_ID_MISMATCH),
                 RecoveryAdvice.OPERATOR_DECISION,
-                crashLooping(3, 2).logged(mismatch, ROLLED_BACK));
+                crashLooping(3, 2).logged(mismatch, ROLLED_BACK_LINE));
     }
 
     @Test
     void diagnose_unknownDiskState_requiresOperatorDecision() {
-        EvidenceFixture unknownDisk = crashLooping(3, 2).diskUnknown().logged(ROLLED_BACK);
+        EvidenceFixture unknownDisk = crashLooping(3, 2).diskUnknown().logged(ROLLED_BACK_LINE);
 
-        FindingView cause = assertFindings("rolled-back", RecoveryAdvice.OPERATOR_DECISION, unknownDisk);
+        FindingView cause = assertFindings(List.of(ROLLED_BACK), RecoveryAdvice.OPERATOR_DECISION, unknownDisk);
 
-        assertTrue(cause.reasons().toString().contains("Not known: "), cause::toString);
+        assertTrue(cause.reasons().toString().contains("Unconfirmed: "), cause::toString);
     }
 
     @Test
     void diagnose_removal_requiresQuorumConfirmation() {
         assertRecoverable(
-                "removed",
-                crashLooping(3, 0).cluster(cluster -> cluster.removed(1)).logged(REMOVED));
-        assertRecoverable("removed", crashLooping(3, 0).cluster(cluster -> cluster.removed(1)));
+                List.of(REMOVED),
+                crashLooping(3, 0).cluster(cluster -> cluster.removed(1)).logged(REMOVED_LINE));
+        assertRecoverable(List.of(REMOVED), crashLooping(3, 0).cluster(cluster -> cluster.removed(1)));
         assertRuledOut(
-                "removed",
-                "is on the member list",
+                List.of(REMOVED),
+                "is in the current member list",
                 assertFindings(
-                        "", crashLooping(3, 0).logged(REMOVED, "{\"level\":\"info\",\"msg\":\"removed member\"}")));
+                        List.of(),
+                        crashLooping(3, 0).logged(REMOVED_LINE, "{\"level\":\"info\",\"msg\":\"removed member\"}")));
         assertRuledOut(
-                "removed",
-                "is on the member list",
-                assertFindings("", crashLooping(3, 0).logged(REMOVED)));
+                List.of(REMOVED),
+                "is in the current member list",
+                assertFindings(List.of(), crashLooping(3, 0).logged(REMOVED_LINE)));
         assertFindings(
-                "removed",
+                List.of(REMOVED),
                 RecoveryAdvice.OPERATOR_DECISION,
                 crashLooping(3, 0)
                         .cluster(cluster -> cluster.removed(1).listAge(Duration.ofMinutes(5)))
-                        .logged(REMOVED));
+                        .logged(REMOVED_LINE));
     }
 
-    /** etcd exits with status 0. If nobody starts it again, the unit looks as if it had been stopped. */
+    /** A removed member exits with status 0, so its unit looks stopped unless systemd restarts it. */
     @Test
     void diagnose_removedMember_isNotReportedAsStopped() {
         assertFindings(
-                "removed", down(STOPPED).cluster(cluster -> cluster.removed(1)).logged(REMOVED));
+                List.of(REMOVED),
+                down(STOPPED_UNIT).cluster(cluster -> cluster.removed(1)).logged(REMOVED_LINE));
     }
 
     @Test
     void diagnose_alreadyBootstrapped_recommendsRecovery() {
         assertRecoverable(
-                "wiped",
+                List.of(WIPED),
                 crashLooping(3, 1)
                         .disk(diskWithoutData(DirectoryState.NOT_EMPTY))
-                        .logged(BOOTSTRAPPED));
-        // Its volume has been mounted since.
+                        .logged(BOOTSTRAPPED_LINE));
+        // The volume has been mounted since the line was logged.
         assertRuledOut(
-                "wiped",
+                List.of(WIPED),
                 "snapshot at index 100",
-                Diagnosis.of(crashLooping(3, 1).logged(BOOTSTRAPPED).evidence()));
+                Diagnosis.of(crashLooping(3, 1).logged(BOOTSTRAPPED_LINE).evidence()));
     }
 
     @Test
     void nextSteps_noQuorum_suggestRebuildBeforeRecover() {
         DiagnosisReport diagnosis = assertFindings(
-                "rolled-back no-quorum",
+                List.of(ROLLED_BACK, NO_QUORUM),
                 crashLooping(3, 2)
                         .cluster(cluster -> cluster.unreachable(2).readFails(3))
-                        .logged(ROLLED_BACK));
+                        .logged(ROLLED_BACK_LINE));
 
         assertInOrder(
                 cause(diagnosis).nextSteps().toString(), "etcd-agentctl rebuild --dry-run", "etcd-agentctl recover");
@@ -505,8 +560,8 @@ final class DiagnosisTest {
 
     @Test
     void nextSteps_singleMember_suggestBackupRestore() {
-        FindingView cause =
-                cause(assertFindings("rolled-back no-quorum", crashLooping(1, 2).logged(ROLLED_BACK)));
+        FindingView cause = cause(assertFindings(
+                List.of(ROLLED_BACK, NO_QUORUM), crashLooping(1, 2).logged(ROLLED_BACK_LINE)));
 
         assertTrue(cause.nextSteps().toString().contains("etcd-agentctl rebuild --backup"), cause::toString);
     }
@@ -514,8 +569,8 @@ final class DiagnosisTest {
     @Test
     void diagnose_quorumLoss_needsNoLogLine() {
         DiagnosisReport diagnosis = assertFindings(
-                "no-quorum",
-                cluster().cluster(cluster -> cluster.readFails(1).unreachable(2).unreachable(3)));
+                List.of(NO_QUORUM),
+                healthy().cluster(cluster -> cluster.readFails(1).unreachable(2).unreachable(3)));
 
         assertTrue(
                 cause(diagnosis).reasons().toString().contains("m2 (8000000000000002) is down"), diagnosis::toString);
@@ -525,74 +580,76 @@ final class DiagnosisTest {
     @Test
     void diagnose_unitDown_reportsUnitState() {
         assertFindings(
-                "stopped-for-maintenance",
+                List.of(STOPPED_FOR_MAINTENANCE),
                 RecoveryAdvice.NOT_RECOMMENDED,
-                down(STOPPED).stoppedForMaintenance());
-        assertFindings("stopped", down(STOPPED));
-        assertFindings("killed", down(failed("signal", 9)));
-        assertFindings("killed", down(failed("oom-kill", 9)));
-        assertFindings("", down(failed("signal", 6)));
-        assertFindings("start-timed-out", down(failed("timeout", 0)));
-        assertFindings("start-limit", down(failed("start-limit-hit", 1)));
-        assertFindings("unit-masked", down(STOPPED).unitError(UnitException.Kind.MASKED));
-        assertFindings("unit-unusable", down(STOPPED).unitError(UnitException.Kind.NOT_FOUND));
-        assertFindings("unit-unusable", down(STOPPED).unitError(UnitException.Kind.LOAD_FAILED));
-        assertFindings("", down(STOPPED).unitError(UnitException.Kind.OTHER));
+                down(STOPPED_UNIT).stoppedForMaintenance());
+        assertFindings(List.of(STOPPED), down(STOPPED_UNIT));
+        assertFindings(List.of(KILLED), down(failed("signal", 9)));
+        assertFindings(List.of(KILLED), down(failed("oom-kill", 9)));
+        assertFindings(List.of(), down(failed("signal", 6)));
+        assertFindings(List.of(START_TIMED_OUT), down(failed("timeout", 0)));
+        assertFindings(List.of(START_LIMIT), down(failed("start-limit-hit", 1)));
+        assertFindings(List.of(UNIT_MASKED), down(STOPPED_UNIT).unitError(UnitException.Kind.MASKED));
+        assertFindings(List.of(UNIT_UNUSABLE), down(STOPPED_UNIT).unitError(UnitException.Kind.NOT_FOUND));
+        assertFindings(List.of(UNIT_UNUSABLE), down(STOPPED_UNIT).unitError(UnitException.Kind.LOAD_FAILED));
+        assertFindings(List.of(), down(STOPPED_UNIT).unitError(UnitException.Kind.OTHER));
     }
 
     @Test
     void diagnose_alarm_isReportedOnlyWhileActive() {
         String line = "2026-11-27 00:59:40.457281 W | etcdserver: alarm NOSPACE raised by peer 4e91fe4fadad35e";
 
-        assertFindings("no-space", cluster().cluster(cluster -> cluster.alarm(2, "NOSPACE")));
+        assertFindings(List.of(NO_SPACE), healthy().cluster(cluster -> cluster.alarm(2, "NOSPACE")));
         assertFindings(
-                "no-space", cluster().cluster(ClusterFixture::alarmsUnavailable).logged(line));
+                List.of(NO_SPACE),
+                healthy().cluster(ClusterFixture::alarmsUnavailable).logged(line));
         assertRuledOut(
-                "no-space",
-                "The alarm NOSPACE is not active now.",
-                assertFindings("", cluster().logged(line)));
+                List.of(NO_SPACE),
+                "The NOSPACE alarm is not active.",
+                assertFindings(List.of(), healthy().logged(line)));
         FindingView corrupt =
-                cause(assertFindings("corrupt", cluster().cluster(cluster -> cluster.alarm(0, "CORRUPT"))));
-        assertTrue(corrupt.reasons().toString().contains("does not say which one"), corrupt::toString);
+                cause(assertFindings(List.of(CORRUPT), healthy().cluster(cluster -> cluster.alarm(0, "CORRUPT"))));
+        assertTrue(corrupt.reasons().toString().contains("does not report which member"), corrupt::toString);
     }
 
     @Test
     void diagnose_otherClusterAtEndpoint_isReported() {
-        EvidenceFixture stray = cluster().cluster(cluster -> cluster.servedBy(ClusterFixture.id(9), new ClusterId(5)));
-        assertTrue(steps(assertFindings("stray-member", stray)).contains("recover --override data-unusable"));
+        EvidenceFixture stray = healthy().cluster(cluster -> cluster.servedBy(ClusterFixture.id(9), new ClusterId(5)));
+        assertTrue(steps(assertFindings(List.of(STRAY_MEMBER), stray)).contains("recover --override data-unusable"));
 
-        // Without a quorum of the recorded cluster, this host may be the one to keep.
+        // If the recorded cluster has no quorum, the local data may be the copy to keep.
         DiagnosisReport undecided =
                 Diagnosis.of(stray.cluster(DiagnosisTest::loseQuorum).evidence());
-        assertEquals("cluster-id-mismatch", cause(undecided).id());
+        assertEquals(CLUSTER_ID_MISMATCH.wireName(), cause(undecided).id());
     }
 
     @Test
     void diagnose_expiredCertificate_needsNoLogLine() {
-        assertFindings("certificate-expired", cluster().certificate(EvidenceFixture.NOW.minusSeconds(1)));
-        assertFindings("", cluster().certificate(EvidenceFixture.NOW.plusSeconds(9)));
+        assertFindings(List.of(CERTIFICATE_EXPIRED), healthy().certificate(EvidenceFixture.NOW.minusSeconds(1)));
+        assertFindings(List.of(), healthy().certificate(EvidenceFixture.NOW.plusSeconds(9)));
     }
 
     @Test
     void diagnose_rollbackOfRunningMember_isReported() {
-        FindingView cause = assertRecoverable("rolled-back", cluster().cluster(cluster -> cluster.rolledBack(1)));
+        FindingView cause =
+                assertRecoverable(List.of(ROLLED_BACK), healthy().cluster(cluster -> cluster.rolledBack(1)));
 
         assertNull(cause.evidence());
         assertTrue(cause.reasons().contains("m1 (8000000000000001) was rolled back."), cause::toString);
         // Another member's rollback is reported by its own agent.
-        assertFindings("", cluster().cluster(cluster -> cluster.rolledBack(2)));
+        assertFindings(List.of(), healthy().cluster(cluster -> cluster.rolledBack(2)));
     }
 
     @Test
     void diagnose_unreadableWal_isNotRollback() {
-        assertFindings("", crashLooping(3, 1).mark(7, 900));
-        assertFindings("data-unreadable", crashLooping(3, 1).disk(diskWithoutData(DirectoryState.UNREADABLE)));
+        assertFindings(List.of(), crashLooping(3, 1).mark(7, 900));
+        assertFindings(List.of(DATA_UNREADABLE), crashLooping(3, 1).disk(diskWithoutData(DirectoryState.UNREADABLE)));
     }
 
     @Test
     void diagnose_fullDisk_doesNotRecommendRecovery() {
         assertFindings(
-                "disk-full",
+                List.of(DISK_FULL),
                 RecoveryAdvice.NOT_RECOMMENDED,
                 crashLooping(3, 1)
                         .disk(disk(DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), 1_000_000))
@@ -605,7 +662,7 @@ final class DiagnosisTest {
                 .mapToObj(number -> "2026-11-27 01:00:00.000000 I | line " + number)
                 .toArray(String[]::new);
 
-        DiagnosisReport diagnosis = assertFindings("", crashLooping(3, 1).logged(lines));
+        DiagnosisReport diagnosis = assertFindings(List.of(), crashLooping(3, 1).logged(lines));
 
         assertFalse(diagnosis.healthy());
         assertEquals(20, diagnosis.logTail().size());
@@ -615,15 +672,15 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_unstartedMember_isReported() {
-        assertFindings("member-not-started", cluster().cluster(cluster -> cluster.unstarted(4, false)));
+        assertFindings(List.of(MEMBER_NOT_STARTED), healthy().cluster(cluster -> cluster.unstarted(4, false)));
     }
 
     @Test
     void diagnose_hostileLogLine_isSanitizedAndTruncated() {
-        String hostileLine = "\u001b[2J\u202e\ud83d\ude00" + "x".repeat(3000) + ROLLED_BACK + "y".repeat(3000);
+        String hostileLine = "\u001b[2J\u202e\ud83d\ude00" + "x".repeat(3000) + ROLLED_BACK_LINE + "y".repeat(3000);
 
         DiagnosisReport diagnosis =
-                assertFindings("rolled-back", crashLooping(3, 2).logged(hostileLine));
+                assertFindings(List.of(ROLLED_BACK), crashLooping(3, 2).logged(hostileLine));
 
         String quoted = Objects.requireNonNull(cause(diagnosis).evidence());
         assertTrue(quoted.contains("tocommit(16152654) is out of range [lastIndex(16061986)]"), quoted);
@@ -633,8 +690,7 @@ final class DiagnosisTest {
         assertTrue(last.length() < 500, last);
     }
 
-    /** Three members, all healthy. */
-    private static EvidenceFixture cluster() {
+    private static EvidenceFixture healthy() {
         return EvidenceFixture.of(3);
     }
 
@@ -650,29 +706,35 @@ final class DiagnosisTest {
         return diagnosis.findings().get(0);
     }
 
-    /** Exactly these failures must be found, the most severe first. */
-    private static DiagnosisReport assertFindings(String ids, EvidenceFixture fixture) {
+    /** Asserts the exact findings, most severe first. */
+    private static DiagnosisReport assertFindings(List<DiagnosisId> ids, EvidenceFixture fixture) {
         DiagnosisReport diagnosis = Diagnosis.of(fixture.evidence());
         assertEquals(
-                ids,
-                diagnosis.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")),
+                wireNames(ids),
+                diagnosis.findings().stream().map(FindingView::id).toList(),
                 diagnosis::toString);
         return diagnosis;
     }
 
-    private static FindingView assertFindings(String ids, RecoveryAdvice recovery, EvidenceFixture fixture) {
+    private static FindingView assertFindings(List<DiagnosisId> ids, RecoveryAdvice recovery, EvidenceFixture fixture) {
         FindingView cause = cause(assertFindings(ids, fixture));
         assertEquals(recovery, cause.recovery(), cause::toString);
         return cause;
     }
 
-    private static FindingView assertRecoverable(String ids, EvidenceFixture fixture) {
+    private static FindingView assertRecoverable(List<DiagnosisId> ids, EvidenceFixture fixture) {
         return assertFindings(ids, RecoveryAdvice.RECOMMENDED, fixture);
     }
 
-    private static void assertRuledOut(String ids, String expectedReason, DiagnosisReport diagnosis) {
-        assertEquals(ids, diagnosis.ruledOut().stream().map(RuledOutView::id).collect(Collectors.joining(" ")));
+    private static void assertRuledOut(List<DiagnosisId> ids, String expectedReason, DiagnosisReport diagnosis) {
+        assertEquals(
+                wireNames(ids),
+                diagnosis.ruledOut().stream().map(RuledOutView::id).toList());
         String reason = diagnosis.ruledOut().get(0).reason();
         assertTrue(reason.contains(expectedReason), reason);
+    }
+
+    private static List<String> wireNames(List<DiagnosisId> ids) {
+        return ids.stream().map(DiagnosisId::wireName).toList();
     }
 }

@@ -18,6 +18,7 @@ import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.datadir.testing.WalWriter;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -40,13 +41,12 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Consumer;
-import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * What is on the disk of a member that is down, and what this shows without any log message of etcd. The tests of the
- * WAL reader show that it reads real logs as etcd does.
+ * Tests the diagnoses that rely on a stopped member's files instead of etcd's log. The WAL reader's own tests cover
+ * compatibility with real WALs.
  */
 final class DiskReaderTest {
 
@@ -57,10 +57,9 @@ final class DiskReaderTest {
     @TempDir
     Path directory;
 
-    /** The only segment of the log. */
+    /** The only WAL segment. */
     private Path segment = Path.of("");
 
-    /** How often the time was asked for. */
     private int clockReads;
 
     private static LocalMember member(Path data) {
@@ -72,8 +71,6 @@ final class DiskReaderTest {
                 Optional.empty(),
                 Optional.empty());
     }
-
-    // ---- what the names of the files show ----
 
     private static DiskEvidence read(Path data) {
         return new DiskReader(LockTable.system(), System::nanoTime).read(member(data), false, false);
@@ -92,7 +89,7 @@ final class DiskReaderTest {
         DiskEvidence disk = read(directory);
         assertEquals(DirectoryState.NOT_EMPTY, disk.state());
         assertTrue(DiskEvidence.dataPresent(EvidenceFixture.of(3).disk(disk).evidence())
-                .unmet());
+                .isUnmet());
     }
 
     @Test
@@ -111,12 +108,10 @@ final class DiskReaderTest {
         assertTrue(disk.databaseExists());
         assertEquals(OptionalLong.of(100_001), disk.snapshotIndex());
         assertTrue(DiskEvidence.dataPresent(EvidenceFixture.of(3).disk(disk).evidence())
-                .met());
+                .isMet());
     }
 
-    // ---- what the log means ----
-
-    /** Writes a log with committed entries of one term. */
+    /** Writes a WAL with committed entries from a single term. */
     private void writeWal(MemberId member, ClusterId cluster) throws IOException {
         Files.createDirectories(directory.resolve("member/snap"));
         WalWriter wal = new WalWriter(directory.resolve("member/wal"), member.value(), cluster.value());
@@ -137,7 +132,7 @@ final class DiskReaderTest {
         Files.write(segment, wal);
     }
 
-    /** The diagnosis of a member that was stopped. Agents have seen its log reach up to that entry. */
+    /** Diagnoses a stopped member with the given high-water mark. */
     private DiagnosisReport diagnosis(long highWaterIndex) {
         Evidence evidence = EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
                 .mark(TERM, highWaterIndex)
@@ -153,11 +148,11 @@ final class DiskReaderTest {
                 .get();
     }
 
-    /** Exactly these failures must be found, the most severe first, and one of them for such a reason. */
-    private static FindingView assertFindings(String ids, String reason, DiagnosisReport diagnosis) {
+    /** Asserts that the given failure is the only finding and that one of its reasons starts with the given regex. */
+    private static FindingView assertFinding(DiagnosisId id, String reason, DiagnosisReport diagnosis) {
         assertEquals(
-                ids,
-                diagnosis.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")),
+                List.of(id.wireName()),
+                diagnosis.findings().stream().map(FindingView::id).toList(),
                 diagnosis::toString);
         assertTrue(
                 diagnosis.findings().stream()
@@ -171,60 +166,60 @@ final class DiskReaderTest {
     void diagnose_stoppedMember_findsNoWalProblem() throws IOException {
         writeWal();
         DiagnosisReport diagnosis = diagnosis(LAST_INDEX);
-        assertFindings("stopped", "", diagnosis);
+        assertFinding(DiagnosisId.STOPPED, "", diagnosis);
         assertEquals(List.of(), diagnosis.skippedChecks());
     }
 
     @Test
     void diagnose_walBehindHighWaterMark_isRolledBack() throws IOException {
         writeWal();
-        FindingView cause = assertFindings(
-                "rolled-back",
-                "Its log on the disk ends with entry 20 of term 7, but had entry 21 ",
+        FindingView cause = assertFinding(
+                DiagnosisId.ROLLED_BACK,
+                "The WAL ends at index 20 \\(term 7\\), but had reached index 21 ",
                 diagnosis(LAST_INDEX + 1));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
-        assertTrue(cause.reasons().toString().contains(" has 50000."), cause::toString);
+        assertTrue(cause.reasons().toString().contains(" has commit index 50000."), cause::toString);
     }
 
     @Test
     void diagnose_corruptWal_reportsPosition() throws IOException {
         writeWal();
         corruptSegment(wal -> wal[new String(wal, StandardCharsets.ISO_8859_1).indexOf("key2")] ^= 1);
-        FindingView cause = assertFindings(
-                "wal-corrupt",
-                "Its log on the disk is damaged: .*" + segment.getFileName() + ": at byte \\d+: ",
+        FindingView cause = assertFinding(
+                DiagnosisId.WAL_CORRUPT,
+                "The WAL is corrupt: .*" + segment.getFileName() + ": at byte \\d+: ",
                 diagnosis(LAST_INDEX));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         Files.write(segment, new byte[0]);
-        assertFindings("wal-corrupt", "Its log on the disk is damaged: ", diagnosis(LAST_INDEX));
+        assertFinding(DiagnosisId.WAL_CORRUPT, "The WAL is corrupt: ", diagnosis(LAST_INDEX));
     }
 
-    /** Some sectors reached the disk, but those after them did not. */
+    /** Simulates a torn write, in which only the first sectors reached the disk. */
     @Test
     void diagnose_tornWalTail_isRollbackNotCorruption() throws IOException {
         writeWal();
         corruptSegment(wal -> Arrays.fill(wal, 512, wal.length, (byte) 0));
-        assertFindings("rolled-back", "Its log on the disk ends with entry ", diagnosis(LAST_INDEX));
+        assertFinding(DiagnosisId.ROLLED_BACK, "The WAL ends at index ", diagnosis(LAST_INDEX));
     }
 
     @Test
     void diagnose_missingSegment_isReported() throws IOException {
         writeWal();
         Files.move(segment, segment.resolveSibling("0000000000000001-00000000000fffff.wal"));
-        assertFindings(
-                "wal-missing", "Its log on the disk is incomplete: .*the WAL starts at index ", diagnosis(LAST_INDEX));
+        assertFinding(
+                DiagnosisId.WAL_MISSING, "The WAL is incomplete: .*the WAL starts at index ", diagnosis(LAST_INDEX));
     }
 
     @Test
     void diagnose_walOfOtherClusterOrMember_isReported() throws IOException {
         writeWal(LOCAL_ID, new ClusterId(5));
-        assertFindings(
-                "stray-member",
-                "The log on the disk belongs to cluster 5, but the cluster that answers is "
+        assertFinding(
+                DiagnosisId.STRAY_MEMBER,
+                "The WAL belongs to cluster 5, but the responding members belong to cluster "
                         + ClusterFixture.CLUSTER_ID,
                 diagnosis(LAST_INDEX));
         writeWal(ClusterFixture.id(2), ClusterFixture.CLUSTER_ID);
-        assertFindings("member-id-mismatch", "The log on the disk belongs to member m2 ", diagnosis(LAST_INDEX));
+        assertFinding(DiagnosisId.MEMBER_ID_MISMATCH, "The WAL belongs to member m2 ", diagnosis(LAST_INDEX));
     }
 
     @Test
@@ -240,11 +235,9 @@ final class DiskReaderTest {
 
     private void assertSkipped(String expected) {
         DiagnosisReport diagnosis = diagnosis(LAST_INDEX + 1);
-        assertFindings("stopped", "", diagnosis);
+        assertFinding(DiagnosisId.STOPPED, "", diagnosis);
         assertTrue(diagnosis.skippedChecks().toString().contains(expected), diagnosis::toString);
     }
-
-    // ---- a member without data ----
 
     private DiagnosisReport diagnose(EvidenceFixture fixture, Map<String, String> settings, EtcdUnit unit) {
         Evidence evidence = fixture.evidence();
@@ -277,7 +270,7 @@ final class DiskReaderTest {
         Files.createFile(
                 Files.createDirectories(directory.resolve("member/snap")).resolve("db"));
 
-        assertFindings("wiped", "", diagnose(stopped(), Map.of(), new FakeUnit()));
+        assertFinding(DiagnosisId.WIPED, "", diagnose(stopped(), Map.of(), new FakeUnit()));
     }
 
     @Test
@@ -285,18 +278,16 @@ final class DiskReaderTest {
         Map<String, String> settings = Map.of("wal-dir", walDisk.resolve("wal").toString());
         writeWal();
         Path database = Files.createFile(directory.resolve("member/snap/db"));
-        assertFindings("wiped", "", diagnose(stopped(), settings, new FakeUnit()));
+        assertFinding(DiagnosisId.WIPED, "", diagnose(stopped(), settings, new FakeUnit()));
 
         Files.move(directory.resolve("member/wal"), walDisk.resolve("wal"));
-        assertFindings("stopped", "", diagnose(stopped(), settings, new FakeUnit()));
+        assertFinding(DiagnosisId.STOPPED, "", diagnose(stopped(), settings, new FakeUnit()));
 
         Files.delete(database);
-        assertFindings("wiped", "", diagnose(stopped(), settings, new FakeUnit()));
+        assertFinding(DiagnosisId.WIPED, "", diagnose(stopped(), settings, new FakeUnit()));
     }
 
-    // ---- lines from before a change ----
-
-    /** A unit whose etcd has logged these lines. */
+    /** Returns a unit whose log consists of the given lines. */
     private static EtcdUnit unit(List<Path> settingsFiles, String... lines) {
         return (EtcdUnit) Proxy.newProxyInstance(
                 EtcdUnit.class.getClassLoader(),
@@ -326,15 +317,17 @@ final class DiskReaderTest {
         Instant earlier = changed.minusSeconds(60);
         String error = "bind: address already in use";
 
-        assertFindings(
-                "port-in-use", "", diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", later, error))));
+        assertFinding(
+                DiagnosisId.PORT_IN_USE,
+                "",
+                diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", later, error))));
         // The unit's state may be newer than the line, for example after systemctl reset-failed.
-        assertFindings(
-                "changed-since-exit",
+        assertFinding(
+                DiagnosisId.CHANGED_SINCE_EXIT,
                 ".*etcd.env changed",
                 diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", earlier, error))));
-        assertFindings(
-                "changed-since-exit",
+        assertFinding(
+                DiagnosisId.CHANGED_SINCE_EXIT,
                 "",
                 diagnose(failedAt(earlier), Map.of(), unit(List.of(), "panic: page 17 already freed")));
     }
@@ -350,8 +343,8 @@ final class DiskReaderTest {
                 .cluster(cluster -> cluster.reachable(1).readFails(3));
         String error = "certificate has expired or is not yet valid";
 
-        assertFindings(
-                "certificate-expired",
+        assertFinding(
+                DiagnosisId.CERTIFICATE_EXPIRED,
                 "",
                 diagnose(otherDown, settings, unit(List.of(), logLine("warn", changed.plusSeconds(60), error))));
         assertEquals(
@@ -359,8 +352,6 @@ final class DiskReaderTest {
                 diagnose(otherDown, settings, unit(List.of(), logLine("warn", changed.minusSeconds(60), error)))
                         .findings());
     }
-
-    // ---- how the log is read ----
 
     private DiskEvidence readWal(DiskReader reader) {
         return reader.read(member(directory), true, false);
@@ -381,11 +372,11 @@ final class DiskReaderTest {
         assertNotSame(before, readWal(reader).wal().orElseThrow());
     }
 
-    /** Size, content and modification time stay the same. The kernel's clock for {@code ctime} advances in steps. */
+    /** Changes only the ctime. Retries because the kernel's timestamp clock is coarse. */
     private void changeMode() throws IOException {
         Object before = Files.getAttribute(segment, "unix:ctime");
         Set<PosixFilePermission> mode = Files.getPosixFilePermissions(segment);
-        Await.until("the file has changed", Duration.ofSeconds(30), () -> {
+        Await.until("the ctime has changed", Duration.ofSeconds(30), () -> {
             Files.setPosixFilePermissions(segment, mode);
             return !Files.getAttribute(segment, "unix:ctime").equals(before);
         });
@@ -396,7 +387,7 @@ final class DiskReaderTest {
         writeWal();
         long[] clock = {0, Duration.ofHours(1).toNanos()};
         DiskReader reader = new DiskReader(LockTable.system(), () -> clock[0] += clock[1]);
-        assertWalError("was not read to its end", reader);
+        assertWalError("timed out", reader);
         clock[1] = 0;
         assertTrue(readWal(reader).wal().isPresent());
     }
@@ -405,7 +396,7 @@ final class DiskReaderTest {
     void read_walChangedOrLockedMidRead_reportsError() throws IOException {
         writeWal();
         DiskReader changed = new DiskReader(LockTable.system(), () -> runMidRead(this::changeMode));
-        assertWalError("it changed while it was read", changed);
+        assertWalError("changed during the read", changed);
         assertTrue(readWal(changed).wal().isPresent());
 
         clockReads = 0;
@@ -418,7 +409,7 @@ final class DiskReaderTest {
         assertWalError("another process may be using it", locked);
         Files.writeString(table, "");
         assertTrue(readWal(locked).wal().isPresent());
-        // The same applies if nobody can see whether the log is locked.
+        // An unreadable lock table is treated like a lock.
         Files.delete(table);
         assertWalError("another process may be using it", new DiskReader(new LockTable(table), System::nanoTime));
     }
@@ -427,7 +418,7 @@ final class DiskReaderTest {
         void run() throws IOException;
     }
 
-    /** A clock that stands still. The reader asks it before each record, and halfway through something happens. */
+    /** A frozen clock that runs the action halfway through the read. The reader polls the clock before each record. */
     private long runMidRead(IoAction action) {
         clockReads++;
         if (clockReads == LAST_INDEX / 2) {

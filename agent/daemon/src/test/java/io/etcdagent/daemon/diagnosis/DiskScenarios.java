@@ -5,6 +5,7 @@ import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.daemon.diagnosis.FaultyCluster.ClusterKind;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -23,20 +24,19 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeMap;
 
-/** Data that is lost, outdated, damaged or unreadable. */
+/** Scenarios with lost, outdated, corrupt or unreadable data. */
 final class DiskScenarios {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     private static final int WRITE_COUNT = 200;
 
-    /** More than are written between two snapshots. */
     private static final int WRITES_TO_FORCE_SNAPSHOT = 60;
 
     private static final int PAGE_SIZE = 4096;
 
-    private static final String VALUE = "a value that is only here";
-    private static final String TAMPERED_VALUE = "a value that was forged..";
+    private static final String VALUE = "unique value: original";
+    private static final String TAMPERED_VALUE = "unique value: tampered";
 
     private DiskScenarios() {}
 
@@ -46,66 +46,67 @@ final class DiskScenarios {
                         "rolled-back-disk",
                         DiskScenarios::rollBack,
                         exits(2, "tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
-                                .diagnosedAsRecoverable("rolled-back")),
+                                .diagnosedAsRecoverable(DiagnosisId.ROLLED_BACK)),
                 FailureScenario.of(
                         "data-wiped-existing",
                         DiskScenarios::wipeAsExisting,
                         exits(2, "tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
-                                .diagnosedAsRecoverable("wiped")),
+                                .diagnosedAsRecoverable(DiagnosisId.WIPED)),
                 FailureScenario.of(
                         "data-wiped-new",
                         DiskScenarios::wipe,
-                        exits(1, "has already been bootstrapped").diagnosedAsRecoverable("wiped")),
+                        exits(1, "has already been bootstrapped").diagnosedAsRecoverable(DiagnosisId.WIPED)),
                 FailureScenario.of(
                         "wal-emptied",
                         cluster -> corruptSegment(cluster, segment -> Files.write(segment, new byte[0])),
-                        exits(2, "cannot use none as id").diagnosedAsRecoverable("wal-inconsistent")),
+                        exits(2, "cannot use none as id").diagnosedAsRecoverable(DiagnosisId.WAL_INCONSISTENT)),
                 FailureScenario.of(
                         "wal-bit-flipped",
                         cluster ->
                                 corruptSegment(cluster, segment -> flipBit(segment, lastIndexOf(segment, "/written/"))),
-                        exits(1, "walpb: crc mismatch").diagnosedAsRecoverable("wal-corrupt")),
+                        exits(1, "walpb: crc mismatch").diagnosedAsRecoverable(DiagnosisId.WAL_CORRUPT)),
                 FailureScenario.of(
                         "wal-segment-missing",
                         DiskScenarios::removeFirstSegment,
                         exits(1, "(failed to open WAL|open wal error).*wal: file not found")
-                                .diagnosedAsRecoverable("wal-missing")),
+                                .diagnosedAsRecoverable(DiagnosisId.WAL_MISSING)),
                 FailureScenario.of(
-                        "backend-missing",
+                        "database-missing",
                         ClusterKind.SNAPSHOTS,
                         DiskScenarios::deleteDatabase,
                         exits(2, "(failed to recover v3|recovering) backend from snapshot")
-                                .diagnosedAsRecoverable("database-behind-snapshot")),
+                                .diagnosedAsRecoverable(DiagnosisId.DATABASE_BEHIND_SNAPSHOT)),
                 FailureScenario.of(
-                        "backend-no-database",
+                        "database-overwritten",
                         DiskScenarios::overwriteDatabase,
                         exits(2, "(failed to|cannot) open database.*invalid database")
-                                .diagnosedAsRecoverable("database-corrupt")),
+                                .diagnosedAsRecoverable(DiagnosisId.DATABASE_CORRUPT)),
                 FailureScenario.of(
-                        "backend-key-no-revision",
+                        "database-truncated-revision",
                         DiskScenarios::shortenRevision,
-                        exits(2, "slice bounds out of range").diagnosedWithoutLogAsRecoverable("database-corrupt")),
+                        exits(2, "slice bounds out of range")
+                                .diagnosedWithoutLogAsRecoverable(DiagnosisId.DATABASE_CORRUPT)),
                 FailureScenario.of(
                         "data-not-readable",
                         DiskScenarios::makeDataUnreadable,
                         exits(1, "failed to list data directory.*permission denied|error listing data dir")
-                                .diagnosedAs("data-unreadable")),
+                                .diagnosedAs(DiagnosisId.DATA_UNREADABLE)),
                 FailureScenario.of(
                                 "out-of-space",
                                 DiskScenarios::exceedQuota,
-                                keepsRunning("exceeded backend quota").diagnosedWithoutLogAs("no-space"))
+                                keepsRunning("exceeded backend quota").diagnosedWithoutLogAs(DiagnosisId.NO_SPACE))
                         .asDestructive(),
                 FailureScenario.of(
                         "corrupt-at-start",
                         ClusterKind.SNAPSHOTS,
                         DiskScenarios::tamperAndCheckAtStart,
                         exits(1, "checkInitialHashKV failed|found data inconsistency with peers")
-                                .diagnosedAs("corrupt-at-start")),
+                                .diagnosedAs(DiagnosisId.CORRUPT_AT_START)),
                 FailureScenario.of(
                                 "corrupt-alarm",
                                 ClusterKind.SNAPSHOTS,
                                 DiskScenarios::tamperAndAwaitAlarm,
-                                keepsRunning("etcdserver: corrupt cluster").diagnosedWithoutLogAs("corrupt"))
+                                keepsRunning("etcdserver: corrupt cluster").diagnosedWithoutLogAs(DiagnosisId.CORRUPT))
                         .asDestructive());
     }
 
@@ -133,7 +134,6 @@ final class DiskScenarios {
         cluster.faultyMember().start();
     }
 
-    /** What is done to a file. */
     private interface FileMutation {
         void apply(Path file) throws IOException;
     }
@@ -153,12 +153,12 @@ final class DiskScenarios {
         member.start();
     }
 
-    /** Shortens a key in the bucket of revisions. bbolt does not notice that, but etcd panics when it loads them. */
+    /** Truncates a key in the revision bucket. bbolt accepts the file, but etcd panics when it loads the revisions. */
     private static void shortenRevision(FaultyCluster cluster) throws IOException {
         FaultyMember member = prepareWithWrites(cluster);
         ByteBuffer file =
                 ByteBuffer.wrap(Files.readAllBytes(member.databaseFile())).order(ByteOrder.LITTLE_ENDIAN);
-        // The elements of the last keys in all leaves, by key. An element is: flags, offset, key size, value size.
+        // The last element of each leaf page, by key. An element consists of flags, offset, key size and value size.
         TreeMap<String, List<Integer>> lastElements = new TreeMap<>();
         for (int page = 2 * PAGE_SIZE; page < file.limit(); page += PAGE_SIZE) {
             boolean leaf = file.getShort(page + 8) == 2;
@@ -178,7 +178,7 @@ final class DiskScenarios {
         member.start();
     }
 
-    /** The member, which is down. Its log has writes that the cluster has committed, and its data is kept. */
+    /** Returns the stopped member after it has received some writes and its data has been backed up. */
     private static FaultyMember prepareWithWrites(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         member.start();
@@ -190,7 +190,7 @@ final class DiskScenarios {
         return member;
     }
 
-    /** The rest of the log begins after the entries that are needed. */
+    /** Renames the only segment, so that the WAL appears to start after the required entries. */
     private static void removeFirstSegment(FaultyCluster cluster) throws IOException {
         FaultyMember member = prepareWithWrites(cluster);
         Path segment = member.segments().get(0);
@@ -204,14 +204,14 @@ final class DiskScenarios {
         member.start();
     }
 
-    /** The member, which is down. It has a snapshot that was taken after many writes, and its data is kept. */
+    /** Returns the stopped member after it has taken a snapshot and its data has been backed up. */
     private static FaultyMember prepareWithSnapshot(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         member.start();
         member.awaitHealthy();
         cluster.write(WRITES_TO_FORCE_SNAPSHOT);
-        cluster.write("/forged", VALUE);
-        Await.until("the member has it", TIMEOUT, () -> contains(member.databaseFile(), VALUE));
+        cluster.write("/tampered", VALUE);
+        Await.until("the value is in the database file", TIMEOUT, () -> contains(member.databaseFile(), VALUE));
         Await.until("a snapshot is saved", TIMEOUT, () -> member.output().contains("saved snapshot"));
         member.stop();
         member.backUpData();
@@ -231,7 +231,7 @@ final class DiskScenarios {
         cluster.faultyMember().set("quota-backend-bytes", Integer.toString(PAGE_SIZE));
         cluster.faultyMember().start();
         cluster.faultyMember().awaitHealthy();
-        cluster.write("/too-much", VALUE);
+        cluster.write("/over-quota", VALUE);
     }
 
     private static void tamperAndCheckAtStart(FaultyCluster cluster) throws IOException {
@@ -242,12 +242,12 @@ final class DiskScenarios {
     private static void tamperAndAwaitAlarm(FaultyCluster cluster) throws IOException {
         tamper(cluster);
         Await.until(
-                "the leader has compared",
+                "the CORRUPT alarm is raised",
                 TIMEOUT,
                 () -> cluster.etcdctl().run("alarm", "list"),
                 alarms -> alarms.contains("CORRUPT"));
-        // Only a rejected write makes every version mention this in the log of this member.
-        assertThrows(AssertionError.class, () -> cluster.write("/refused", ""));
+        // Some versions log the corruption on this member only after a rejected write.
+        assertThrows(AssertionError.class, () -> cluster.write("/rejected", ""));
     }
 
     private static void tamper(FaultyCluster cluster) throws IOException {

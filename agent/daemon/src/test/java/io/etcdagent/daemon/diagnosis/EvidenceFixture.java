@@ -28,7 +28,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Consumer;
 
-/** The evidence next to m1 of a healthy cluster that m2 leads, and ways to change it. */
+/** Builds evidence for member m1 of an initially healthy cluster led by m2. */
 final class EvidenceFixture {
 
     static final Instant NOW = Instant.parse("2026-11-27T03:00:00Z");
@@ -61,13 +61,13 @@ final class EvidenceFixture {
         return new EvidenceFixture(size);
     }
 
-    /** An m1 that keeps exiting with this status. */
+    /** Returns a fixture in which m1 keeps exiting with the given status. */
     static EvidenceFixture crashLooping(int size, int status) {
         return down(
                 size, unit(ActiveState.ACTIVATING, "auto-restart", status == 0 ? "success" : "exit-code", status, 7));
     }
 
-    /** An m1 that is down, with its unit in this state. */
+    /** Returns a fixture in which m1 is unreachable and its unit has the given state. */
     static EvidenceFixture down(int size, UnitState unit) {
         EvidenceFixture evidence = of(size).cluster(cluster -> cluster.unreachable(1));
         evidence.unit = Optional.of(unit);

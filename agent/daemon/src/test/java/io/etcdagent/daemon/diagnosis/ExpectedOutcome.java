@@ -1,63 +1,56 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.protocol.DiagnosisId;
 import java.util.HashSet;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * The expected result of a provocation.
+ * The expected result of a {@link FailureScenario}.
  *
- * @param exitStatuses the possible exit statuses of etcd, usually one; empty if it keeps running
- * @param outputPattern what etcd prints by then
- * @param cause what the diagnosis must name
+ * @param exitStatuses the acceptable exit statuses of etcd; empty if it keeps running
+ * @param outputPattern a pattern that etcd's output must contain
+ * @param cause the expected diagnosis
  */
 record ExpectedOutcome(Set<Integer> exitStatuses, Pattern outputPattern, Optional<ExpectedCause> cause) {
 
     /**
-     * The correct diagnosis.
+     * An expected diagnosis.
      *
-     * @param id the failure's id
-     * @param recoverable whether replacing the member is the solution
-     * @param quotesLog whether a line that matches {@link ExpectedOutcome#outputPattern} is the evidence; otherwise the failure shows
-     *     elsewhere
+     * @param recoverable whether a recovery must be recommended
+     * @param quotesLog whether the finding must quote a line that matches the output pattern
      */
-    record ExpectedCause(String id, boolean recoverable, boolean quotesLog) {}
+    record ExpectedCause(DiagnosisId id, boolean recoverable, boolean quotesLog) {}
 
-    /** etcd exits with a status, and prints something. */
     static ExpectedOutcome exits(int status, String outputPattern) {
         return new ExpectedOutcome(Set.of(status), Pattern.compile(outputPattern), Optional.empty());
     }
 
-    /** The exit status depends on which part of etcd ends first. */
+    /** Accepts another status, for cases where it depends on which part of etcd shuts down first. */
     ExpectedOutcome orExits(int status) {
         Set<Integer> statuses = new HashSet<>(exitStatuses);
         statuses.add(status);
         return new ExpectedOutcome(Set.copyOf(statuses), outputPattern, cause);
     }
 
-    /** etcd prints something and keeps running. */
     static ExpectedOutcome keepsRunning(String outputPattern) {
         return new ExpectedOutcome(Set.of(), Pattern.compile(outputPattern), Optional.empty());
     }
 
-    /** The expected line is the evidence. */
-    ExpectedOutcome diagnosedAs(String id) {
+    ExpectedOutcome diagnosedAs(DiagnosisId id) {
         return withCause(new ExpectedCause(id, false, true));
     }
 
-    /** The expected line is the evidence, and replacing the member is the solution. */
-    ExpectedOutcome diagnosedAsRecoverable(String id) {
+    ExpectedOutcome diagnosedAsRecoverable(DiagnosisId id) {
         return withCause(new ExpectedCause(id, true, true));
     }
 
-    /** The log is only a hint. The evidence is elsewhere. */
-    ExpectedOutcome diagnosedWithoutLogAs(String id) {
+    ExpectedOutcome diagnosedWithoutLogAs(DiagnosisId id) {
         return withCause(new ExpectedCause(id, false, false));
     }
 
-    /** The disk is the evidence, and replacing the member is the solution. */
-    ExpectedOutcome diagnosedWithoutLogAsRecoverable(String id) {
+    ExpectedOutcome diagnosedWithoutLogAsRecoverable(DiagnosisId id) {
         return withCause(new ExpectedCause(id, true, false));
     }
 

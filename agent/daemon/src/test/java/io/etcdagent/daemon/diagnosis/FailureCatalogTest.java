@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import java.io.IOException;
@@ -20,10 +21,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Every failure, with lines as etcd 3.3 to 3.6 print them. */
+/** Checks the catalog against log lines from etcd 3.3 to 3.6. */
 final class FailureCatalogTest {
 
-    /** A line of a log, and the failure that it indicates. */
+    /** A log line and the diagnosis that it indicates. */
     record LogSample(String id, String version, String line) {
         static LogSample parse(String row) {
             String[] fields = row.split(" ", 3);
@@ -32,7 +33,7 @@ final class FailureCatalogTest {
     }
 
     static List<LogSample> samples() throws IOException {
-        return rows("printed.txt").map(LogSample::parse).toList();
+        return rows("log-samples.txt").map(LogSample::parse).toList();
     }
 
     static List<String> nearMisses() throws IOException {
@@ -90,8 +91,8 @@ final class FailureCatalogTest {
                 failure.id().wireName());
         assertFalse(
                 failure.logPatterns().isEmpty() && failure.proof().isEmpty(),
-                "nothing shows " + failure.id().wireName());
-        assertFalse(failure.preconditions().isEmpty(), "a line alone is no diagnosis");
+                "neither a log pattern nor a proof: " + failure.id().wireName());
+        assertFalse(failure.preconditions().isEmpty(), "a log line requires a precondition");
     }
 
     @ParameterizedTest
@@ -103,13 +104,16 @@ final class FailureCatalogTest {
         for (String sentence : List.of(failure.description(), failure.warning())) {
             assertTrue(sentence.matches("(?:[A-Z{]|etcd|systemd).*\\."), sentence);
         }
-        assertTrue(failure.explanation().isEmpty() || failure.explanation().endsWith("."), failure.explanation());
+        assertTrue(failure.explanation() == null || failure.explanation().endsWith("."), failure.explanation());
         assertTrue(
                 !failure.advice().isEmpty() || failure.recovery() == RecoveryAdvice.RECOMMENDED,
                 failure.id().wireName());
         Evidence evidence = EvidenceFixture.of(3).evidence();
         Stream.concat(
-                        Stream.of(failure.description(), failure.explanation(), failure.warning()),
+                        Stream.of(
+                                failure.description(),
+                                Objects.requireNonNullElse(failure.explanation(), ""),
+                                failure.warning()),
                         failure.advice().stream().flatMap(advice -> advice.steps(evidence).stream()))
                 .map(evidence::expand)
                 .forEach(text -> assertFalse(text.matches(".*[{}].*"), text));
@@ -117,14 +121,14 @@ final class FailureCatalogTest {
 
     @Test
     void ids_areUniqueAndIncludeRecoverableFailures() {
-        List<String> ids = FailureCatalog.ALL.stream()
-                .map(failure -> failure.id().wireName())
-                .toList();
+        List<DiagnosisId> ids = FailureCatalog.ALL.stream().map(Failure::id).toList();
         assertEquals(ids.size(), Set.copyOf(ids).size(), ids.toString());
-        List<String> recoverable = FailureCatalog.ALL.stream()
+        List<DiagnosisId> recoverable = FailureCatalog.ALL.stream()
                 .filter(failure -> failure.recovery() == RecoveryAdvice.RECOMMENDED)
-                .map(failure -> failure.id().wireName())
+                .map(Failure::id)
                 .toList();
-        assertTrue(recoverable.containsAll(List.of("rolled-back", "wiped", "removed")), recoverable.toString());
+        assertTrue(
+                recoverable.containsAll(List.of(DiagnosisId.ROLLED_BACK, DiagnosisId.WIPED, DiagnosisId.REMOVED)),
+                recoverable.toString());
     }
 }

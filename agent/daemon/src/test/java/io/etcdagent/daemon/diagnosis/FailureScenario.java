@@ -6,22 +6,17 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * One way to make a real etcd fail.
+ * A way to make a real etcd fail, with the expected outcome.
  *
- * @param name its name
- * @param kind the kind of cluster that it needs
  * @param destructive whether the cluster is unusable afterwards
- * @param fault breaks the member, which is down with good data, and starts it
- * @param outcome the expected result
  */
 record FailureScenario(String name, ClusterKind kind, boolean destructive, Fault fault, ExpectedOutcome outcome) {
 
-    /** How the member is broken. */
+    /** Breaks the stopped faulty member and starts it. */
     interface Fault {
         void inject(FaultyCluster cluster) throws Exception;
     }
 
-    /** On a cluster without special settings. */
     static FailureScenario of(String name, Fault fault, ExpectedOutcome outcome) {
         return of(name, ClusterKind.PLAIN, fault, outcome);
     }
@@ -30,12 +25,11 @@ record FailureScenario(String name, ClusterKind kind, boolean destructive, Fault
         return new FailureScenario(name, kind, false, fault, outcome);
     }
 
-    /** The cluster is not used again. */
     FailureScenario asDestructive() {
         return new FailureScenario(name, kind, true, fault, outcome);
     }
 
-    /** All provocations. Those that can share a cluster follow one another. */
+    /** Returns all scenarios, ordered so that those that can share a cluster are adjacent. */
     static List<FailureScenario> all() {
         return Stream.of(
                         DiskScenarios.all(),

@@ -25,26 +25,25 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * A cluster of three real members, one of which is to be broken, with all parts of an agent that diagnoses it. Between
- * two provocations, this member is down and its data is good.
+ * A real three-member cluster with one {@link FaultyMember} and the agent components that diagnose it. Between
+ * scenarios, that member is stopped and has intact data.
  */
 final class FaultyCluster implements AutoCloseable {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final int CLUSTER_SIZE = 3;
 
-    /** How the members are started. */
     enum ClusterKind {
         PLAIN,
         TLS,
-        /** Members take a snapshot after every few writes, and their leader compares their data every second. */
+        /** Members take frequent snapshots, and the leader runs the corruption check every second. */
         SNAPSHOTS
     }
 
     private final ClusterKind kind;
     private final LocalCluster cluster;
     private final TestConnections connections;
-    private final Path directory = FileTree.createTempDirectory("etcd-broken-");
+    private final Path directory = FileTree.createTempDirectory("etcd-faulty-");
     private final EtcdProcess healthyMember;
     private final FaultyMember faultyMember;
     private final NodeIdentity identity;
@@ -58,7 +57,7 @@ final class FaultyCluster implements AutoCloseable {
         EtcdProcess member = healthyMembers(healthyMember).get(0);
         this.faultyMember = new FaultyMember(member, directory);
         this.observer = TestObserver.forMember(member, connections, faultyMember.stateDirectory());
-        // The agent must know its member before it breaks.
+        // The agent must observe its member once before the fault.
         observeCluster();
         member.stop();
         faultyMember.start();
@@ -92,17 +91,15 @@ final class FaultyCluster implements AutoCloseable {
         return kind;
     }
 
-    /** The member to be broken. */
     FaultyMember faultyMember() {
         return faultyMember;
     }
 
-    /** A member that is not to be broken. It was the leader when the cluster started. */
+    /** Returns the member that was the leader when the cluster started. */
     EtcdProcess healthyMember() {
         return healthyMember;
     }
 
-    /** The members that are not to be broken. */
     List<EtcdProcess> healthyMembers() {
         return healthyMembers(faultyMember.member());
     }
@@ -111,7 +108,7 @@ final class FaultyCluster implements AutoCloseable {
         return cluster.members().stream().filter(member -> member != excluded).toList();
     }
 
-    /** The initial cluster as in etcd's settings: {@code NAME=URL,...}. */
+    /** Returns the initial-cluster setting, {@code NAME=URL,...}. */
     String initialCluster() {
         return faultyMember.setting("initial-cluster");
     }
@@ -120,12 +117,12 @@ final class FaultyCluster implements AutoCloseable {
         return cluster;
     }
 
-    /** An operator's client for the member that is not to be broken, without TLS. */
+    /** Returns a plaintext client for the healthy member. */
     Etcdctl etcdctl() {
         return new Etcdctl(healthyMember.clientUrl());
     }
 
-    /** The id of the member to be broken, as etcd prints it. */
+    /** Returns the faulty member's ID in hexadecimal. */
     String faultyMemberId() {
         try {
             return connections.to(healthyMember).members(TIMEOUT).members().stream()
@@ -133,36 +130,34 @@ final class FaultyCluster implements AutoCloseable {
                             member.peerUrls().contains(faultyMember.member().peerUrl()))
                     .map(member -> member.id().hex())
                     .findFirst()
-                    .orElseThrow(() -> new AssertionError("the broken member is no member"));
+                    .orElseThrow(() -> new AssertionError("the faulty member is not in the member list"));
         } catch (EtcdException e) {
             throw new AssertionError(e);
         }
     }
 
-    /** Writes this many keys. */
-    void write(int keys) {
+    void write(int keyCount) {
         EtcdConnection connection = connections.to(healthyMember);
-        for (int i = 0; i < keys; i++) {
+        for (int i = 0; i < keyCount; i++) {
             put(connection, "/written/" + i, Integer.toString(i));
         }
     }
 
-    /** Waits until the broken member, which is running, has everything in its log that was written before. */
+    /** Waits until the running faulty member has received all previous writes. */
     void awaitCaughtUp() {
         Await.until(
-                "the member has what was written",
+                "the member has caught up",
                 TIMEOUT,
                 () -> connections.to(faultyMember.member()).status(TIMEOUT).raftIndex()
                         >= connections.to(healthyMember).status(TIMEOUT).raftIndex());
     }
 
-    /** Writes one key through the member that is not to be broken. */
     void write(String key, String value) {
         put(connections.to(healthyMember), key, value);
     }
 
     private static void put(EtcdConnection connection, String key, String value) {
-        // etcd gives up a write if it has to find another leader meanwhile. A write that it rejects fails for good.
+        // A leader election can abort a write, which is retried. A rejected write is not.
         Await.until(key + " is written", TIMEOUT, () -> {
             try {
                 return connection
@@ -172,12 +167,12 @@ final class FaultyCluster implements AutoCloseable {
                 if (e.kind() == EtcdException.Kind.TIMEOUT || e.kind() == EtcdException.Kind.UNREACHABLE) {
                     throw e;
                 }
-                throw new AssertionError("not written: " + e.getMessage(), e);
+                throw new AssertionError("write rejected: " + e.getMessage(), e);
             }
         });
     }
 
-    /** The diagnosis by an agent next to the broken member. */
+    /** Diagnoses the faulty member. */
     DiagnosisReport diagnosis() {
         return new Diagnostics(
                         identity,
@@ -213,7 +208,7 @@ final class FaultyCluster implements AutoCloseable {
                 .member();
     }
 
-    /** Starts the members that were stopped, and repairs the broken one, which stays down. */
+    /** Restarts any stopped healthy members, and resets the faulty member without starting it. */
     void reset() {
         faultyMember.reset();
         healthyMembers().stream().filter(member -> !member.isRunning()).forEach(EtcdProcess::start);

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.unit.ChildProcessUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.DataDirectorySnapshot;
 import io.etcdagent.testkit.EtcdBinaries;
@@ -29,14 +30,14 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A member of a test cluster that can be broken. It is run in the way in which an agent without systemd runs its etcd.
- * While it is down, the test may change its settings, flags, rights and data. {@link #reset} undoes all of that.
+ * A cluster member that runs as a child process. While it is stopped, a test may change its settings, flags,
+ * capabilities and data. {@link #reset} reverts all changes.
  */
 final class FaultyMember implements AutoCloseable {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
-    /** Without these capabilities, root may read no more than other users. */
+    /** The capabilities that let root bypass file permissions. */
     private static final String DROPPED_CAPABILITIES = "-dac_override,-dac_read_search";
 
     private final EtcdProcess member;
@@ -51,17 +52,19 @@ final class FaultyMember implements AutoCloseable {
     private @Nullable ChildProcessUnit unit;
 
     /**
-     * @param member a member of a test cluster, which is stopped there
-     * @param directory for the files that an agent would have; created here
+     * Takes over a member of a test cluster.
+     *
+     * @param member the member, which the caller must stop before starting this one
+     * @param directory the directory for the agent's files
      */
     FaultyMember(EtcdProcess member, Path directory) {
         this.member = member;
         this.directory = directory;
         this.defaultSettings = variables(member.command());
         this.settings.putAll(defaultSettings);
-        // The kernel kills etcd when the thread that started it ends.
+        // The kernel kills etcd when its parent thread exits.
         this.launcher = Executors.newSingleThreadExecutor(task -> {
-            Thread thread = new Thread(task, "broken-member-launcher");
+            Thread thread = new Thread(task, "faulty-member-launcher");
             thread.setDaemon(true);
             return thread;
         });
@@ -85,12 +88,10 @@ final class FaultyMember implements AutoCloseable {
         return "ETCD_" + flag.replace('-', '_').toUpperCase(Locale.ROOT);
     }
 
-    /** The member as the cluster set it up. */
     EtcdProcess member() {
         return member;
     }
 
-    /** The present value of one of etcd's settings. */
     String setting(String flag) {
         String value = settings.get(variable(flag));
         if (value == null) {
@@ -99,22 +100,21 @@ final class FaultyMember implements AutoCloseable {
         return value;
     }
 
-    /** Changes a setting in the file with etcd's variables, from the next start on. */
+    /** Changes a setting for the next start. */
     void set(String flag, String value) {
         settings.put(variable(flag), value);
     }
 
-    /** Adds an argument to etcd's command line, from the next start on. */
+    /** Adds a command-line argument for the next start. */
     void addFlag(String flag) {
         flags.add(flag);
     }
 
-    /** From the next start on, etcd may read only what the owner of its process may read, even if that is root. */
+    /** Makes file permissions apply to the next start, even if the tests run as root. */
     void enforceFilePermissions() {
         dropCapabilities = true;
     }
 
-    /** Adds an obstacle for etcd that lasts until the member is healed. */
     void closeOnReset(AutoCloseable cleanup) {
         cleanups.add(cleanup);
     }
@@ -140,10 +140,10 @@ final class FaultyMember implements AutoCloseable {
     }
 
     Path databaseFile() {
-        return dataDirectory().resolve("member/snap/db");
+        return MemberFiles.databaseFile(dataDirectory());
     }
 
-    /** The segments of the write-ahead log, the oldest first. */
+    /** Returns the WAL segments, oldest first. */
     List<Path> segments() {
         try (Stream<Path> files = Files.list(dataDirectory().resolve("member/wal"))) {
             return files.filter(file -> file.toString().endsWith(".wal"))
@@ -154,7 +154,7 @@ final class FaultyMember implements AutoCloseable {
         }
     }
 
-    /** Starts etcd without waiting for anything. */
+    /** Starts etcd without waiting for it to become ready. */
     void start() {
         try {
             Files.write(
@@ -179,7 +179,7 @@ final class FaultyMember implements AutoCloseable {
             Thread.currentThread().interrupt();
             throw new AssertionError("interrupted", e);
         } catch (UnitException | ExecutionException | TimeoutException e) {
-            throw new AssertionError(member.name() + " cannot be started: " + e.getMessage(), e);
+            throw new AssertionError("cannot start " + member.name() + ": " + e.getMessage(), e);
         }
     }
 
@@ -193,7 +193,6 @@ final class FaultyMember implements AutoCloseable {
         return "#!/bin/sh\n" + String.join(" ", command) + "\n";
     }
 
-    /** The unit that runs the member, which must have been started. */
     ChildProcessUnit unit() {
         ChildProcessUnit current = unit;
         if (current == null) {
@@ -210,7 +209,7 @@ final class FaultyMember implements AutoCloseable {
         }
     }
 
-    /** What etcd has printed since its last start. */
+    /** Returns etcd's output since its last start. */
     String output() {
         try {
             byte[] bytes = Files.readAllBytes(logFile());
@@ -224,7 +223,6 @@ final class FaultyMember implements AutoCloseable {
         Await.until(member + " is healthy", TIMEOUT, member::isHealthy);
     }
 
-    /** Stops the member as its supervisor does. */
     void stop() {
         try {
             unit().stop(TIMEOUT);
@@ -233,7 +231,6 @@ final class FaultyMember implements AutoCloseable {
         }
     }
 
-    /** Copies the data as it is now. */
     Path copyData() {
         DataDirectorySnapshot copy =
                 new DataDirectorySnapshot(dataDirectory(), dataDirectory().resolveSibling("data.copied"));
@@ -241,15 +238,14 @@ final class FaultyMember implements AutoCloseable {
         return copy.copyDirectory();
     }
 
-    /** Keeps the present data for {@link #reset}. The test may then damage the data in its place. */
+    /** Saves the current data so that {@link #reset} can restore it. */
     void backUpData() {
         if (Files.exists(backupDirectory())) {
-            throw new IllegalStateException("data is kept already");
+            throw new IllegalStateException("a backup already exists");
         }
         new DataDirectorySnapshot(dataDirectory(), backupDirectory()).save();
     }
 
-    /** Replaces the data. */
     void replaceData(Path source) {
         deleteData();
         try {
@@ -265,17 +261,18 @@ final class FaultyMember implements AutoCloseable {
         }
     }
 
-    /** Ends the member, and restores its data, rights and settings. It stays down. */
+    /** Kills the member and restores its data, capabilities and settings. */
     void reset() {
         if (unit != null && unitState().mainPid() != 0) {
             ProcessHandle.of(unitState().mainPid()).ifPresent(ProcessHandle::destroyForcibly);
-            Await.until(member.name() + " has ended", TIMEOUT, () -> unitState().mainPid() == 0);
+            Await.until(
+                    member.name() + " has exited", TIMEOUT, () -> unitState().mainPid() == 0);
         }
         for (AutoCloseable cleanup : cleanups) {
             try {
                 cleanup.close();
             } catch (Exception e) {
-                throw new AssertionError("an obstacle cannot be taken away", e);
+                throw new AssertionError("cleanup failed", e);
             }
         }
         cleanups.clear();
@@ -289,7 +286,7 @@ final class FaultyMember implements AutoCloseable {
     }
 
     private Path backupDirectory() {
-        return dataDirectory().resolveSibling("data.kept");
+        return dataDirectory().resolveSibling("data.backup");
     }
 
     @Override

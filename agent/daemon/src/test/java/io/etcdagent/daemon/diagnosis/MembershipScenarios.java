@@ -3,6 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.exits;
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
 
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.DataDirectorySnapshot;
 import io.etcdagent.testkit.EtcdProcess;
@@ -10,13 +11,13 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 
-/** Members that the others do not know, or know as another member. */
+/** Scenarios in which the member's identity conflicts with the member list. */
 final class MembershipScenarios {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final int ALTERNATE_PORT = 2390;
 
-    /** etcd prints these two lines one after the other. */
+    /** etcd logs both lines in sequence. */
     private static final String REMOVED =
             "the member has been permanently removed from the cluster|data-dir used by this member must be removed";
 
@@ -31,42 +32,42 @@ final class MembershipScenarios {
                 FailureScenario.of(
                                 "removed",
                                 MembershipScenarios::remove,
-                                exits(0, REMOVED).orExits(1).diagnosedAsRecoverable("removed"))
+                                exits(0, REMOVED).orExits(1).diagnosedAsRecoverable(DiagnosisId.REMOVED))
                         .asDestructive(),
                 FailureScenario.of(
                         "initial-cluster-too-short",
                         MembershipScenarios::omitMemberFromInitialCluster,
-                        exits(1, "member count is unequal").diagnosedAs("initial-cluster-mismatch")),
+                        exits(1, "member count is unequal").diagnosedAs(DiagnosisId.INITIAL_CLUSTER_MISMATCH)),
                 FailureScenario.of(
-                        "peer-url-not-known",
+                        "unknown-peer-url",
                         MembershipScenarios::changePeerUrl,
                         exits(1, "unmatched member while checking PeerURLs|PeerURLs: no match found")
-                                .diagnosedAs("peer-url-mismatch")),
+                                .diagnosedAs(DiagnosisId.PEER_URL_MISMATCH)),
                 FailureScenario.of(
                         "wrong-name",
                         MembershipScenarios::changeName,
-                        exits(1, "couldn't find local name").diagnosedAs("name-not-in-initial-cluster")),
+                        exits(1, "couldn't find local name").diagnosedAs(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER)),
                 FailureScenario.of(
                         "advertised-not-in-initial-cluster",
                         MembershipScenarios::advertiseUnlistedUrl,
                         exits(1, "but missing from --initial-advertise-peer-urls")
-                                .diagnosedAs("peer-url-not-in-initial-cluster")),
+                                .diagnosedAs(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER)),
                 FailureScenario.of(
                         "another-cluster",
                         MembershipScenarios::bootstrapOtherCluster,
-                        keepsRunning("cluster ID mismatch").diagnosedAs("cluster-id-mismatch")),
+                        keepsRunning("cluster ID mismatch").diagnosedAs(DiagnosisId.CLUSTER_ID_MISMATCH)),
                 FailureScenario.of(
                                 "data-of-another-member",
                                 MembershipScenarios::usePeerData,
-                                keepsRunning(ID_MISMATCH).diagnosedAs("member-id-mismatch"))
+                                keepsRunning(ID_MISMATCH).diagnosedAs(DiagnosisId.MEMBER_ID_MISMATCH))
                         .asDestructive());
     }
 
-    /** Removes the member. etcd refuses this until the remaining members have been connected for five seconds. */
+    /** Retries because etcd rejects a removal until the remaining members have been connected for five seconds. */
     private static void remove(FaultyCluster cluster) {
         String id = cluster.faultyMemberId();
         Await.until("the member is removed", TIMEOUT, () -> {
-            // The answer may have been lost with a leader.
+            // A leader change may have dropped the response to a successful removal.
             if (cluster.etcdctl().run("member", "list").contains(id)) {
                 cluster.etcdctl().run("member", "remove", id);
             }
@@ -96,13 +97,13 @@ final class MembershipScenarios {
 
     private static void changeName(FaultyCluster cluster) {
         FaultyMember member = prepareToJoin(cluster);
-        member.set("name", "stranger");
+        member.set("name", "unknown-name");
         member.start();
     }
 
     private static void advertiseUnlistedUrl(FaultyCluster cluster) {
         FaultyMember member = prepareToJoin(cluster);
-        // With an existing cluster, etcd asks for its members and ignores this setting.
+        // etcd ignores this setting when it joins an existing cluster.
         member.set("initial-cluster-state", "new");
         member.set(
                 "initial-advertise-peer-urls", withAlternatePort(member.member().peerUrl()));
@@ -122,17 +123,17 @@ final class MembershipScenarios {
                 .filter(member -> member != cluster.healthyMember())
                 .findFirst()
                 .orElseThrow();
-        // If two members have the same id, the one that connected last gets the leader's messages.
+        // If two members have the same ID, the leader sends to the one that connected last.
         owner.stop();
         DataDirectorySnapshot copy = new DataDirectorySnapshot(
-                owner.dataDirectory(), cluster.faultyMember().dataDirectory().resolveSibling("data.foreign"));
+                owner.dataDirectory(), cluster.faultyMember().dataDirectory().resolveSibling("data.peer"));
         copy.save();
         cluster.faultyMember().backUpData();
         cluster.faultyMember().replaceData(copy.copyDirectory());
         cluster.faultyMember().start();
     }
 
-    /** The member, which is down, has no data, and is to join an existing cluster. */
+    /** Returns the stopped member without data, configured to join an existing cluster. */
     private static FaultyMember prepareToJoin(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         member.backUpData();

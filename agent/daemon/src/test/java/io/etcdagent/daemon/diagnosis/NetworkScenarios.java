@@ -3,10 +3,11 @@ package io.etcdagent.daemon.diagnosis;
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.exits;
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
 
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.testkit.EtcdProcess;
 import java.util.List;
 
-/** Other members that cannot be reached. */
+/** Scenarios with unreachable peers. */
 final class NetworkScenarios {
 
     private NetworkScenarios() {}
@@ -17,12 +18,12 @@ final class NetworkScenarios {
                         "one-peer-unreachable",
                         NetworkScenarios::stopOnePeer,
                         keepsRunning("prober detected unhealthy status|health check for peer \\w+ could not connect")
-                                .diagnosedAs("peer-unreachable")),
+                                .diagnosedAs(DiagnosisId.PEER_UNREACHABLE)),
                 FailureScenario.of(
                         "no-peer-to-join",
                         NetworkScenarios::joinWithAllPeersDown,
                         exits(1, "cannot fetch cluster info from peer urls")
-                                .diagnosedAs("bootstrap-peers-unreachable")));
+                                .diagnosedAs(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE)));
     }
 
     private static void stopOnePeer(FaultyCluster cluster) {

@@ -23,10 +23,10 @@ final class NextStartDiagnosisTest {
         "true, , NO_DATA, next-start",
         "true, , IGNORED_SETTINGS, ''",
         "true, , NOT_CHECKED, ''",
-        "false, DOES_NOT_HELP, VERSION_SKEW, next-start other",
-        "false, DOES_NOT_HELP, IGNORED_SETTINGS, other next-start",
-        "false, MENDS, NO_DATA, other",
-        "false, MENDS, SETTINGS_REJECTED, other next-start"
+        "false, NOT_RECOMMENDED, VERSION_SKEW, next-start other",
+        "false, NOT_RECOMMENDED, IGNORED_SETTINGS, other next-start",
+        "false, RECOMMENDED, NO_DATA, other",
+        "false, RECOMMENDED, SETTINGS_REJECTED, other next-start"
     })
     void merge_addsOnlyUnexplainedPreflightFindings(
             boolean healthy, @Nullable RecoveryAdvice existingAdvice, Kind kind, String expected) {
@@ -37,7 +37,7 @@ final class NextStartDiagnosisTest {
                 new DiagnosisReport("1", "m1", "host1", healthy, "", findings, List.of(), List.of(), List.of(), "");
 
         DiagnosisReport merged =
-                NextStartDiagnosis.merge(report, PreflightReport.of(new PreflightFinding(kind, "", "")));
+                NextStartDiagnosis.merge(report, new PreflightReport(List.of(new PreflightFinding(kind, "", ""))));
 
         assertEquals(expected, merged.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
     }

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.diagnosis.ExpectedOutcome.ExpectedCause;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -23,8 +24,8 @@ import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.TestInstance;
 
 /**
- * Makes a real etcd fail, and expects the diagnosis to name what was done to it. Each cause is provoked once. {@link
- * FailureCatalogTest} has more lines for the same causes, as each version of etcd prints them.
+ * Injects faults into a real etcd and checks the diagnosis. {@link FailureCatalogTest} covers the log lines of other
+ * etcd versions.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class ProvokedDiagnosisIT {
@@ -32,9 +33,9 @@ final class ProvokedDiagnosisIT {
     /** etcd waits 6 s for the other members before it reports the failure. */
     private static final Duration FAILURE_TIMEOUT = Duration.ofSeconds(40);
 
-    /** What operators meet most often, and what one cluster survives. */
+    /** The most frequent failures in production. All of them can share one cluster. */
     private static final Set<String> COMMON_SCENARIOS = Set.of(
-            "backend-no-database",
+            "database-overwritten",
             "data-not-readable",
             "data-wiped-new",
             "initial-cluster-too-short",
@@ -78,22 +79,22 @@ final class ProvokedDiagnosisIT {
         }
     }
 
-    /** Whether the next provocation can use the same cluster. */
+    /** Returns whether the cluster can be reused for the next scenario. */
     private static boolean tryReset(FaultyCluster cluster) {
         try {
             cluster.reset();
             return true;
-        } catch (AssertionError | RuntimeException e) {
+        } catch (AssertionError | RuntimeException ignored) {
             return false;
         }
     }
 
     private static void awaitOutcome(FaultyMember member, ExpectedOutcome outcome) {
         UnitState state = Await.until(
-                "etcd ends, or prints " + outcome.outputPattern(),
+                "etcd exits or logs " + outcome.outputPattern(),
                 FAILURE_TIMEOUT,
                 member::unitState,
-                // A process may be gone before the JVM has collected its exit status.
+                // The process may disappear before the JVM has collected its exit status.
                 unit -> (unit.mainPid() == 0 && !unit.result().equals("exit-status-unknown"))
                         || (outcome.exitStatuses().isEmpty()
                                 && outcome.outputPattern()
@@ -101,29 +102,29 @@ final class ProvokedDiagnosisIT {
                                         .find()));
         assertTrue(
                 outcome.outputPattern().matcher(member.output()).find(),
-                () -> "etcd did not print " + outcome.outputPattern() + ", but:\n" + member.output());
+                () -> "expected " + outcome.outputPattern() + " in the output:\n" + member.output());
         if (outcome.exitStatuses().isEmpty()) {
-            assertTrue(state.isActive(), () -> "etcd does not run on: " + state);
+            assertTrue(state.isActive(), () -> "expected etcd to keep running: " + state);
         } else {
             assertTrue(
                     outcome.exitStatuses().contains(state.exitStatus()),
-                    () -> "etcd does not end with " + outcome.exitStatuses() + ": " + state);
+                    () -> "expected an exit status in " + outcome.exitStatuses() + ": " + state);
         }
     }
 
     private static void assertDiagnosis(ExpectedCause expected, ExpectedOutcome outcome, DiagnosisReport diagnosis) {
-        assertFalse(diagnosis.findings().isEmpty(), () -> "nothing is found wrong: " + diagnosis);
-        // To provoke an error of a joining member, its data is deleted, and the diagnosis says that first.
+        assertFalse(diagnosis.findings().isEmpty(), () -> "no findings: " + diagnosis);
+        // The join scenarios delete the member's data, which the diagnosis reports first.
         FindingView first = diagnosis.findings().get(0);
-        FindingView finding = first.id().equals("wiped") && !expected.recoverable()
+        FindingView finding = first.is(DiagnosisId.WIPED) && !expected.recoverable()
                 ? diagnosis.findings().get(1)
                 : first;
-        assertEquals(expected.id(), finding.id(), () -> diagnosis.toString());
+        assertEquals(expected.id().wireName(), finding.id(), diagnosis::toString);
         assertEquals(expected.recoverable(), finding.recovery() == RecoveryAdvice.RECOMMENDED, finding.id());
         assertFalse(finding.reasons().isEmpty(), "no reasons");
         if (expected.quotesLog()) {
-            String line = Objects.requireNonNull(finding.evidence(), "no line is shown as evidence");
-            assertTrue(outcome.outputPattern().matcher(line).find(), () -> "this is no evidence: " + line);
+            String line = Objects.requireNonNull(finding.evidence(), "no log line quoted");
+            assertTrue(outcome.outputPattern().matcher(line).find(), () -> "unexpected log line quoted: " + line);
         }
     }
 

@@ -2,13 +2,14 @@ package io.etcdagent.daemon.diagnosis;
 
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.exits;
 
+import io.etcdagent.protocol.DiagnosisId;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.URI;
 import java.util.List;
 
-/** Settings that etcd rejects, or that this host cannot provide. */
+/** Scenarios with settings that etcd rejects or that the host cannot satisfy. */
 final class SettingScenarios {
 
     private SettingScenarios() {}
@@ -18,32 +19,34 @@ final class SettingScenarios {
                 FailureScenario.of(
                         "peer-port-in-use",
                         SettingScenarios::occupyPeerPort,
-                        exits(1, "bind: address already in use").diagnosedAs("port-in-use")),
+                        exits(1, "bind: address already in use").diagnosedAs(DiagnosisId.PORT_IN_USE)),
                 FailureScenario.of(
                         "address-not-available",
                         SettingScenarios::listenOnUnassignedAddress,
-                        exits(1, "bind: cannot assign requested address").diagnosedAs("address-not-available")),
+                        exits(1, "bind: cannot assign requested address")
+                                .diagnosedAs(DiagnosisId.ADDRESS_NOT_AVAILABLE)),
                 FailureScenario.of(
                         "unknown-flag",
                         SettingScenarios::addUnknownFlag,
-                        exits(2, "flag provided but not defined: -no-longer-known")
-                                .diagnosedAs("settings-rejected")),
+                        exits(2, "flag provided but not defined: -no-such-flag")
+                                .diagnosedAs(DiagnosisId.SETTINGS_REJECTED)),
                 FailureScenario.of(
                         "https-without-certificate",
                         SettingScenarios::listenWithHttps,
-                        exits(1, "KeyFile and CertFile are not presented").diagnosedAs("no-certificate-for-https")),
+                        exits(1, "KeyFile and CertFile are not presented")
+                                .diagnosedAs(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS)),
                 FailureScenario.of(
                         "unknown-cipher-suite",
                         cluster -> {
                             cluster.faultyMember().set("cipher-suites", "TLS_NONE");
                             cluster.faultyMember().start();
                         },
-                        exits(1, "unexpected TLS cipher suite").diagnosedAs("settings-rejected")),
+                        exits(1, "unexpected TLS cipher suite").diagnosedAs(DiagnosisId.SETTINGS_REJECTED)),
                 FailureScenario.of(
                         "malformed-setting",
                         SettingScenarios::setMalformedValue,
                         exits(1, "invalid value \\\\?\"soon\\\\?\" for ETCD_HEARTBEAT_INTERVAL")
-                                .diagnosedAs("settings-rejected")));
+                                .diagnosedAs(DiagnosisId.SETTINGS_REJECTED)));
     }
 
     private static void occupyPeerPort(FaultyCluster cluster) throws IOException {
@@ -54,14 +57,14 @@ final class SettingScenarios {
         cluster.faultyMember().start();
     }
 
-    /** Listens at an address that is reserved for documentation. */
+    /** Uses an address from the documentation range (RFC 5737). */
     private static void listenOnUnassignedAddress(FaultyCluster cluster) {
         cluster.faultyMember().set("listen-peer-urls", "http://192.0.2.7:2380");
         cluster.faultyMember().start();
     }
 
     private static void addUnknownFlag(FaultyCluster cluster) {
-        cluster.faultyMember().addFlag("--no-longer-known=true");
+        cluster.faultyMember().addFlag("--no-such-flag=true");
         cluster.faultyMember().start();
     }
 

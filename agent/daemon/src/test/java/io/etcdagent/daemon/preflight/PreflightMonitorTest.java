@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.HealthReport.CheckState;
+import java.util.List;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -23,7 +24,8 @@ final class PreflightMonitorTest {
 
         assertEquals(
                 expected,
-                PreflightMonitor.toView(PreflightReport.of(new PreflightFinding(kind, "", "")), cluster.cluster())
+                PreflightMonitor.toView(
+                                new PreflightReport(List.of(new PreflightFinding(kind, "", ""))), cluster.cluster())
                         .state());
     }
 }
