@@ -85,8 +85,7 @@ public record ConfigReport(
     /** Returns a copy with the preflight findings added. */
     public ConfigReport withPreflight(PreflightReport preflight) {
         Stream<ConfigProblem> findings = preflight.findings().stream()
-                .map(finding -> new ConfigProblem(
-                        finding.blocksRestart(), finding.message().replaceFirst("\\.$", ""), finding.remedy()));
+                .map(finding -> new ConfigProblem(finding.blocksRestart(), finding.message(), finding.remedy()));
         return new ConfigReport(
                 values,
                 errors,
@@ -158,7 +157,7 @@ public record ConfigReport(
         Stream<ConfigProblem> fileProblems = config.stream()
                 .flatMap(agentConfig -> Stream.of(
                         agentConfig.tls().flatMap(ConfigReport::checkTlsFiles),
-                        agentConfig.login().flatMap(EtcdLogin::error).map(error -> ConfigProblem.blocking(error, "")),
+                        agentConfig.login().flatMap(EtcdLogin::error).map(error -> ConfigProblem.blocking(error)),
                         agentConfig
                                 .tlsListener()
                                 .flatMap(listener -> listener.files().validate())
@@ -184,7 +183,7 @@ public record ConfigReport(
             ClientTls.createContext(files);
             return Optional.empty();
         } catch (TlsFilesException e) {
-            return Optional.of(ConfigProblem.blocking(String.valueOf(e.getMessage()), ""));
+            return Optional.of(ConfigProblem.blocking(String.valueOf(e.getMessage())));
         }
     }
 

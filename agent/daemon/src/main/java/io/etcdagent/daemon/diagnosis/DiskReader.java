@@ -109,8 +109,11 @@ public final class DiskReader {
     /** Returns the paths that change when the member's data is replaced, repaired or given a new owner. */
     static List<Path> dataFiles(LocalMember member) {
         Path directory = member.settings().dataDirectory().value();
-        return List.of(directory, directory.resolve("member"), MemberFiles.databaseFile( directory),
-                member.settings(). walDirectory().value());
+        return List.of(
+                directory,
+                directory.resolve("member"),
+                MemberFiles.databaseFile(directory),
+                member.settings().walDirectory().value());
     }
 
     /** Runs the same check as {@code db check}. Returns empty if the file is intact or the check timed out. */

@@ -30,32 +30,35 @@ import org.snakeyaml.engine.v2.nodes.ScalarNode;
 import org.snakeyaml.engine.v2.nodes.Tag;
 
 /**
- * etcd's config file, in YAML. Its keys are the names of etcd's flags, except for TLS, which has two sections of its
- * own.
+ * etcd's YAML config file. Its keys are flag names, except for TLS, which has two separate sections.
  *
  * @param text the content of the file
- * @param settings by the names of the flags
- * @param topLevelKeys the keys of the settings that are not in a section
- * @param misplaced the TLS settings that etcd silently ignores where they are, as {@code KEY} or {@code SECTION.KEY}
+ * @param settings the values by flag name
+ * @param topLevelKeys the keys of the settings outside any section
+ * @param misplaced the TLS settings that etcd silently ignores in their position, as {@code KEY} or {@code SECTION.KEY}
  */
 public record ConfigFile(
         Path path, String text, Map<String, String> settings, List<String> topLevelKeys, List<String> misplaced) {
 
-    /** The sections for TLS. The names in a section need this prefix to become names of flags. */
+    /** Maps each TLS section to the prefix that turns its keys into flag names. */
     private static final Map<String, String> TLS_SECTIONS =
             Map.of("client-transport-security", "", "peer-transport-security", "peer-");
 
-    /** The flags that etcd reads only from those sections (embed/config.go). */
+    /** The flags that etcd reads only from the TLS sections (embed/config.go). */
     private static final Pattern TLS_FLAG = Pattern.compile(
             "(?:peer-|client-)?(?:cert-file|key-file|trusted-ca-file|client-cert-auth|auto-tls|crl-file)");
 
-    /** The keys of those sections (securityConfig in embed/config.go). */
+    /** The keys of the TLS sections (securityConfig in embed/config.go). */
     private static final Pattern TLS_KEY = Pattern.compile(
             "(?:client-)?(?:cert|key)-file|trusted-ca-file|client-cert-auth|auto-tls|allowed-(?:cn|hostname)|skip-client-san-verification");
 
-    /** @throws IOException if the file cannot be read or is not YAML; the message says why */
+    /**
+     * Reads and parses the file.
+     *
+     * @throws IOException if the file is unreadable or not valid YAML
+     */
     static ConfigFile read(Path file) throws IOException {
-        // If a key occurs twice, the last one counts, as in etcd.
+        // As in etcd, the last of several duplicate keys wins.
         LoadSettings loadSettings = LoadSettings.builder()
                 .setLabel(file.toString())
                 .setAllowDuplicateKeys(true)
@@ -64,7 +67,7 @@ public record ConfigFile(
                 file, Files.readString(file), new LinkedHashMap<>(), new ArrayList<>(), new ArrayList<>());
         try {
             if (new Load(loadSettings).loadFromString(config.text) instanceof Map<?, ?> content) {
-                // etcd matches keys regardless of case, and applies them in sorted order.
+                // etcd matches keys case-insensitively and applies them in sorted order.
                 Map<String, Object> sorted = new TreeMap<>();
                 content.forEach((key, value) -> sorted.put(String.valueOf(key), value));
                 sorted.forEach((key, value) -> config.addEntry(key.toLowerCase(Locale.ROOT), value));
@@ -72,7 +75,9 @@ public record ConfigFile(
             return config;
         } catch (YamlEngineException e) {
             throw new IOException(
-                    file + " is not YAML: " + String.valueOf(e.getMessage()).replaceAll("\\s+", " "), e);
+                    file + " is not valid YAML: "
+                            + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
+                    e);
         }
     }
 
@@ -95,8 +100,7 @@ public record ConfigFile(
 
     private boolean put(String name, Object value) {
         if (value instanceof Double number && Double.isFinite(number)) {
-            // Templates write large integers as floats. etcd converts the file to JSON, which makes them integers
-            // again.
+            // Templates write large integers as floats. etcd's conversion to JSON turns them back into integers.
             settings.put(name, BigDecimal.valueOf(number).stripTrailingZeros().toPlainString());
         } else if (value instanceof String || value instanceof Boolean || value instanceof Number) {
             settings.put(name, value.toString());
@@ -107,10 +111,10 @@ public record ConfigFile(
     }
 
     /**
-     * The content with some top-level keys replaced. All other values keep their spelling and quoting, because etcd reads
-     * YAML 1.1, in which {@code yes} and {@code "yes"} differ.
+     * Returns the content with some top-level keys replaced. Other values keep their spelling and quoting, because etcd
+     * reads YAML 1.1, in which {@code yes} and {@code "yes"} differ.
      *
-     * @param removed the keys to remove, in lower case; etcd matches keys regardless of case
+     * @param removed the lowercase keys to remove, matched case-insensitively
      * @param added a YAML mapping with the entries to add
      */
     public String rewrite(Set<String> removed, String added) {

@@ -11,13 +11,14 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
-/** Finds what an operator should fix in etcd's settings and certificates on this host. Reads nothing itself. */
+/** Finds problems in the local etcd's settings and certificates. Performs no I/O. */
 public final class ConfigWarnings {
 
     /**
-     * The settings for founding or joining a cluster. A member with data ignores them, and a member that was recovered
-     * ran with other ones than its unit has.
+     * Matches the bootstrap settings. A member with data ignores them, and a recovered member runs with different
+     * values than its unit has.
      */
     private static final Pattern BOOTSTRAP_SETTING = Pattern.compile("initial-.*|discovery.*");
 
@@ -26,13 +27,18 @@ public final class ConfigWarnings {
     private ConfigWarnings() {}
 
     /**
-     * Something that an operator should fix.
+     * A configuration problem that an operator should fix.
      *
-     * @param blocking whether it keeps the agent from talking to its member
-     * @param message what is wrong, and what follows from it
-     * @param remedy what to do, with the command if there is one; may be empty
+     * @param blocking whether it prevents the agent from connecting to its member
+     * @param message the problem and its consequence
+     * @param remedy how to fix it; null if there is no specific advice
      */
-    public record ConfigProblem(boolean blocking, String message, String remedy) {
+    public record ConfigProblem(
+            boolean blocking, String message, @Nullable String remedy) {
+
+        public static ConfigProblem blocking(String message) {
+            return new ConfigProblem(true, message, null);
+        }
 
         public static ConfigProblem blocking(String message, String remedy) {
             return new ConfigProblem(true, message, remedy);
@@ -42,18 +48,20 @@ public final class ConfigWarnings {
             return new ConfigProblem(false, message, remedy);
         }
 
-        /** The problem and its remedy in one line. */
+        ConfigProblem asWarning() {
+            return new ConfigProblem(false, message, remedy);
+        }
+
+        /** Returns the problem and its remedy on one line. */
         public String describe() {
-            return remedy.isEmpty() ? message : message + ". " + remedy;
+            return remedy == null ? message : message + (message.endsWith(".") ? " " : ". ") + remedy;
         }
     }
 
     /**
-     * What will change when etcd starts the next time.
+     * Reports settings that will change, or that cannot be determined, at etcd's next start.
      *
-     * @param nextCommand the command and environment of the next start
-     * @param nextSettings the settings of the next start
-     * @param runningSettings the settings of the running process; empty if etcd does not run
+     * @param runningSettings the settings of the running process; empty if etcd is not running
      */
     static List<ConfigProblem> checkNextStart(
             String unit, EtcdCommand nextCommand, EtcdSettings nextSettings, Optional<EtcdSettings> runningSettings) {
@@ -65,21 +73,18 @@ public final class ConfigWarnings {
                     "Restart the agent once etcd is running, or set ETCD_AGENT_ENDPOINT and the TLS files in"
                             + " /etc/default/etcd-agent"));
         }
-        String changes = runningSettings
-                .filter(ignored -> nextCommand.isEtcd())
-                .map(running -> describeChanges(running, nextSettings))
-                .orElse("");
+        List<String> changes = runningSettings.isPresent() && nextCommand.isEtcd()
+                ? describeChanges(runningSettings.get(), nextSettings)
+                : List.of();
         if (!changes.isEmpty()) {
             problems.add(ConfigProblem.warning(
-                    unit + " will have different settings after its next start: " + changes,
-                    "If that is intended, restart it with: etcd-agentctl restart; and the agent with: systemctl"
-                            + " restart etcd-agent"));
+                    unit + " will have different settings after its next start: " + String.join(", ", changes),
+                    "If that is intended, run: etcd-agentctl restart && systemctl restart etcd-agent"));
         }
-
         return problems;
     }
 
-    private static String describeChanges(EtcdSettings runningSettings, EtcdSettings nextSettings) {
+    private static List<String> describeChanges(EtcdSettings runningSettings, EtcdSettings nextSettings) {
         return Stream.concat(runningSettings.names().stream(), nextSettings.names().stream())
                 .distinct()
                 .sorted()
@@ -87,14 +92,14 @@ public final class ConfigWarnings {
                 .filter(name -> !formatValue(runningSettings, name).equals(formatValue(nextSettings, name)))
                 .map(name -> name + " is " + formatValue(runningSettings, name) + " and will be "
                         + formatValue(nextSettings, name))
-                .collect(Collectors.joining(", "));
+                .toList();
     }
 
     private static String formatValue(EtcdSettings settings, String name) {
         return settings.get(name).map(setting -> "'" + setting.value() + "'").orElse("unset");
     }
 
-    /** What is wrong with the member's addresses and TLS settings, as far as this host alone can tell. */
+    /** Checks the member's addresses and TLS settings without contacting other hosts. */
     static List<ConfigProblem> checkMember(String unit, LocalMember member) {
         List<ConfigProblem> problems = new ArrayList<>();
         EtcdSettings settings = member.settings();
@@ -102,15 +107,15 @@ public final class ConfigWarnings {
             problems.add(ConfigProblem.blocking(
                     unit + " does not listen for clients ("
                             + settings.urls("listen-client-urls").source() + ")",
-                    "Set a client URL for it, such as http://127.0.0.1:2379"));
+                    "Set a client URL, such as http://127.0.0.1:2379"));
         }
-        if (member.ca().isEmpty()
-                && member.endpoint()
-                        .filter(url -> url.value().getScheme().equals("https"))
-                        .isPresent()) {
+        boolean tls = member.endpoint()
+                .map(url -> url.value().getScheme().equals("https"))
+                .orElse(false);
+        if (tls && member.ca().isEmpty()) {
             problems.add(ConfigProblem.blocking(
-                    unit + " serves clients over TLS, but its settings name no CA to verify its certificate with",
-                    "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the file with the CA's certificate"));
+                    unit + " serves clients over TLS, but its settings have no CA file to verify its certificate",
+                    "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the CA file"));
         }
         SourcedValue<List<URI>> advertised = settings.urls("advertise-client-urls");
         boolean localOnly = !advertised.value().isEmpty()
@@ -118,84 +123,78 @@ public final class ConfigWarnings {
         boolean hasRemotePeers = member.initialPeerUrls().stream()
                 .anyMatch(url -> !member.peerUrls().contains(url) && !isLoopback(url));
         if (localOnly && hasRemotePeers) {
-            problems.add(ConfigProblem.warning(
-                    unit + " advertises only "
-                            + advertised.value().stream().map(URI::toString).collect(Collectors.joining(", ")) + " ("
-                            + advertised.source()
-                            + "), which other hosts cannot reach: their agents will report this member as unreachable,"
-                            + " and refuse to restart theirs",
-                    "Set ETCD_ADVERTISE_CLIENT_URLS and ETCD_LISTEN_CLIENT_URLS to an address of this host that the"
-                            + " others can reach, then restart the member with: etcd-agentctl restart"));
+            problems.add(
+                    ConfigProblem.warning(
+                            unit + " advertises only "
+                                    + advertised.value().stream()
+                                            .map(URI::toString)
+                                            .collect(Collectors.joining(", ")) + " ("
+                                    + advertised.source()
+                                    + "), which other hosts cannot reach. Their agents will report this member as unreachable and refuse restarts",
+                            "Set ETCD_ADVERTISE_CLIENT_URLS and ETCD_LISTEN_CLIENT_URLS to a reachable address, then run: etcd-agentctl restart"));
         }
         return problems;
     }
 
-    /** Whether the URL names the loopback interface, so that every host reaches itself there. */
     private static boolean isLoopback(URI url) {
         return LOOPBACK.matcher(UrlHost.of(url)).matches();
     }
 
-    /**
-     * What is wrong with the certificate that etcd presents to the agent.
-     *
-     * @param endpoint where the agent connects
-     */
+    /** Checks the certificate that etcd presents to the agent at the given endpoint. */
     public static List<ConfigProblem> checkEtcdCertificate(CertificateFile certificate, URI endpoint, Instant now) {
         List<ConfigProblem> problems = new ArrayList<>(checkValidity(certificate, now));
         certificate
                 .first()
                 .filter(info -> endpoint.getScheme().equals("https") && !info.matchesHost(UrlHost.of(endpoint)))
                 .ifPresent(info -> problems.add(ConfigProblem.blocking(
-                        "etcd's certificate " + certificate.file() + " is not valid for "
-                                + UrlHost.of(endpoint) + ", where the agent connects, but for "
-                                + (info.hosts().isEmpty() ? "no host" : String.join(", ", info.hosts())),
-                        "Issue it with that host in its subject alternative names, or set ETCD_AGENT_ENDPOINT in"
-                                + " /etc/default/etcd-agent to a URL of the member with one of those hosts")));
+                        "etcd's certificate " + certificate.file() + " is not valid for the agent's endpoint host "
+                                + UrlHost.of(endpoint) + " (valid for: "
+                                + (info.hosts().isEmpty() ? "none" : String.join(", ", info.hosts())) + ")",
+                        "Reissue it with that host as a subject alternative name, or set ETCD_AGENT_ENDPOINT in"
+                                + " /etc/default/etcd-agent to a URL that it covers")));
         return problems;
     }
 
-    /** What is wrong with the certificate that the agent presents to etcd. */
+    /** Checks the certificate that the agent presents to etcd. */
     public static List<ConfigProblem> checkAgentCertificate(CertificateFile certificate, Instant now) {
         List<ConfigProblem> problems = new ArrayList<>(checkValidity(certificate, now));
         certificate
                 .first()
                 .filter(info -> !info.clientAuthentication())
                 .ifPresent(info -> problems.add(ConfigProblem.blocking(
-                        "The certificate " + certificate.file()
-                                + ", which the agent presents to etcd, is not for clients (its extended key usage"
-                                + " lacks clientAuth), so etcd rejects it",
-                        "Issue it with serverAuth and clientAuth, or set ETCD_AGENT_CERT and ETCD_AGENT_KEY in"
+                        "The agent's client certificate " + certificate.file()
+                                + " lacks the extended key usage clientAuth, so etcd rejects it",
+                        "Reissue it with serverAuth and clientAuth, or set ETCD_AGENT_CERT and ETCD_AGENT_KEY in"
                                 + " /etc/default/etcd-agent to a client certificate")));
         return problems;
     }
 
-    /** What is wrong with the certificate that the agent presents to its own clients. */
+    /** Checks the certificate that the agent presents to its own clients. */
     public static List<ConfigProblem> checkListenerCertificate(CertificateFile certificate, Instant now) {
         List<ConfigProblem> problems = new ArrayList<>(checkValidity(certificate, now));
         certificate
                 .first()
                 .filter(info -> !info.serverAuthentication())
                 .ifPresent(info -> problems.add(ConfigProblem.blocking(
-                        "The certificate " + certificate.file()
-                                + ", which the TLS listener presents, is not for servers (its extended key usage"
-                                + " lacks serverAuth), so clients reject it",
-                        "Issue it with serverAuth, or set ETCD_AGENT_LISTEN_CERT and ETCD_AGENT_LISTEN_KEY in"
+                        "The TLS listener's certificate " + certificate.file()
+                                + " lacks the extended key usage serverAuth, so clients reject it",
+                        "Reissue it with serverAuth, or set ETCD_AGENT_LISTEN_CERT and ETCD_AGENT_LISTEN_KEY in"
                                 + " /etc/default/etcd-agent to a server certificate")));
         return problems;
     }
 
-    /** Only certificates that are not valid now. The health checks warn before a certificate expires. */
+    /** Reports only certificates that are currently invalid. The health checks warn about upcoming expiry. */
     private static List<ConfigProblem> checkValidity(CertificateFile certificate, Instant now) {
         List<ConfigProblem> problems = new ArrayList<>();
         String name = "The certificate " + certificate.file();
         certificate.first().ifPresent(info -> {
             if (info.notAfter().isBefore(now)) {
                 problems.add(ConfigProblem.blocking(
-                        name + " expired at " + info.notAfter() + ", so connections with it are rejected",
-                        "Renew it: etcd and the agent reload it without a restart"));
+                        name + " expired at " + info.notAfter() + ", so connections that use it are rejected",
+                        "Renew it. etcd and the agent reload it without a restart"));
             } else if (info.notBefore().isAfter(now)) {
                 problems.add(ConfigProblem.blocking(
-                        name + " is not valid before " + info.notBefore() + ", and this host's clock says " + now,
+                        name + " is not valid before " + info.notBefore() + " (current time: " + now + ")",
                         "Correct the clock if it is wrong, or issue a new certificate"));
             }
         });
@@ -203,8 +202,8 @@ public final class ConfigWarnings {
     }
 
     /**
-     * What is wrong with the CAs in a file. One valid CA is enough; expired ones beside it do no harm. A file that
-     * cannot be read is reported where it is loaded.
+     * Checks that a CA file contains at least one valid certificate. Additional expired ones are harmless. An
+     * unreadable file is reported when it is loaded.
      */
     public static List<ConfigProblem> checkAuthorities(CertificateFile file, Instant now) {
         List<CertificateInfo> authorities = file.certificates();
@@ -213,12 +212,11 @@ public final class ConfigWarnings {
         return usable || authorities.isEmpty()
                 ? List.of()
                 : List.of(ConfigProblem.blocking(
-                        "None of the certificates in the CA file " + file.file()
-                                + " is valid now, so no certificate can be verified with it: "
+                        "The CA file " + file.file() + " contains no currently valid certificate: "
                                 + authorities.stream()
                                         .map(authority -> authority.subject() + " is valid from "
                                                 + authority.notBefore() + " to " + authority.notAfter())
                                         .collect(Collectors.joining("; ")),
-                        "Put the certificate of the current CA into it"));
+                        "Add the certificate of the current CA to the file"));
     }
 }

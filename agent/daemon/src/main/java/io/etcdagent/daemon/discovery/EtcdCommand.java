@@ -14,23 +14,20 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The command line and the environment that etcd is started with, by its unit or in a running process.
+ * The command line and environment of etcd, taken from its unit or from a running process.
  *
  * @param argv the program and its arguments, with all variables expanded
- * @param origin where the command line comes from, for people: {@code in ExecStart of etcd.service}
- * @param environment each variable with where it was set
- * @param script whether the program is a script, whatever its name
+ * @param origin the source of the command line for messages, such as {@code in ExecStart of etcd.service}
+ * @param environment the variables with their sources
+ * @param script whether the program is a script, regardless of its name
  */
 public record EtcdCommand(
         List<String> argv, String origin, Map<String, SourcedValue<String>> environment, boolean script) {
 
-    /** With these commands etcd is not a member, but a proxy to members on other hosts (etcdmain/main.go). */
+    /** The subcommands that run a proxy instead of a member (etcdmain/main.go). */
     private static final Set<String> PROXIES = Set.of("gateway", "grpc-proxy");
 
-    /**
-     * The program may have its version in its name, where several are installed. Scripts such as etcd-start.sh do not
-     * match.
-     */
+    /** Matches the etcd binary, optionally with a version suffix, but not scripts such as etcd-start.sh. */
     private static final Pattern ETCD_PROGRAM = Pattern.compile("(?:.*/)?etcd(?:-?v?[0-9][0-9.]*)?");
 
     private static final Pattern EMBEDDED_VARIABLE = Pattern.compile("\\$(?:\\$|\\{([A-Za-z_][A-Za-z0-9_]*)\\})");
@@ -40,15 +37,15 @@ public record EtcdCommand(
     private static final Pattern LAUNCHER =
             Pattern.compile("(?:.*/)?(?:env|nice|ionice|chrt|taskset|numactl|(?:ba|da)?sh)");
 
-    /** What may precede etcd: options, numbers, assignments that etcd does not read, and further launchers. */
+    /** Matches what may precede etcd: options, numbers, assignments that etcd does not read, and further launchers. */
     private static final Pattern LAUNCHER_ARGUMENT = Pattern.compile(
             "exec|-[cnat]?[0-9]*|[0-9,-]+|--(?:interleave|cpunodebind|membind)=[\\w,-]+|(?!ETCD_)\\w+=(?:\\w*|\\$\\(nproc\\))|"
                     + LAUNCHER.pattern());
 
-    /** A word that means the same with and without a shell, apart from its quotes. */
+    /** Matches an argument that a shell would not alter, apart from removing its quotes. */
     private static final Pattern LITERAL = Pattern.compile("(?:[\\w./:,=@+%-]|\"[\\w./:,=@+%\\[\\]-]*\")+");
 
-    /** Parses assignments {@code NAME=VALUE}, and skips anything else. */
+    /** Parses {@code NAME=VALUE} assignments and skips everything else. */
     static Map<String, SourcedValue<String>> environment(List<String> assignments, String origin) {
         Map<String, SourcedValue<String>> variables = new LinkedHashMap<>();
         for (String assignment : assignments) {
@@ -62,9 +59,9 @@ public record EtcdCommand(
     }
 
     /**
-     * Expands variables as systemd does (systemd.service(5), "Command lines"). A word that is just {@code $NAME}
-     * becomes as many words as the value has, {@code ${NAME}} within a word becomes the value, and {@code $$} becomes a
-     * dollar sign. Variables that are not set are empty.
+     * Expands variables as systemd does (systemd.service(5), "Command lines"). A standalone {@code $NAME} is split into
+     * several arguments, {@code ${NAME}} is replaced in place, and {@code $$} becomes a dollar sign. Unset variables
+     * expand to an empty string.
      */
     static List<String> expand(List<String> argv, Map<String, SourcedValue<String>> environment) {
         List<String> expanded = new ArrayList<>();
@@ -90,8 +87,9 @@ public record EtcdCommand(
     }
 
     /**
-     * The command of etcd itself, if this one only passes it on, as {@code bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"} or
-     * {@code ionice -c2 /usr/bin/etcd} do. Anything that could change etcd's settings leaves this command as it is.
+     * Returns the inner etcd command if this one merely launches it, as in {@code bash -c "GOMAXPROCS=$(nproc)
+     * /usr/bin/etcd"} or {@code ionice -c2 /usr/bin/etcd}. Returns this command if the launcher could change etcd's
+     * settings.
      */
     EtcdCommand unwrap() {
         if (!LAUNCHER.matcher(program()).matches()) {
@@ -108,7 +106,7 @@ public record EtcdCommand(
         return inner.isEtcd() ? inner : this;
     }
 
-    /** A script may be named etcd, and start the real one with other arguments. */
+    /** Detects scripts, which may be named etcd but start the real binary with other arguments. */
     static boolean isScript(Path program) {
         try (InputStream file = Files.newInputStream(program)) {
             return file.read() == '#' && file.read() == '!';
@@ -118,29 +116,29 @@ public record EtcdCommand(
     }
 
     public String program() {
-        return argv.isEmpty() ? "nothing" : argv.get(0);
+        return argv.isEmpty() ? "(none)" : argv.get(0);
     }
 
-    /** Whether the program is etcd itself. A shell or a container tool that runs etcd has arguments of its own. */
+    /** Returns whether the program is etcd itself, rather than a shell or container tool with its own arguments. */
     public boolean isEtcd() {
         return !script && ETCD_PROGRAM.matcher(program()).matches();
     }
 
-    /** The command that makes etcd a proxy to members on other hosts; empty if this is a member, or not etcd. */
+    /** Returns the proxy subcommand, or empty if the command runs a member or is not etcd. */
     Optional<String> proxyCommand() {
         return argv.stream().skip(1).findFirst().filter(subcommand -> isEtcd() && PROXIES.contains(subcommand));
     }
 
-    /** A variable, if it is not empty: etcd treats an empty variable as not set (pkg/flags/flag.go). */
+    /** Returns a variable unless it is empty, which etcd treats as unset (pkg/flags/flag.go). */
     public Optional<SourcedValue<String>> variable(String name) {
         return Optional.ofNullable(environment.get(name))
                 .filter(variable -> !variable.value().isEmpty());
     }
 
     /**
-     * etcd's flags, parsed as Go's flag package does: with one dash or two, and the value after {@code =} or as the
-     * next word, up to the first word that is not a flag. A flag without a value is a switch that is on. If a flag is
-     * given twice, the last one counts. Empty if another program starts etcd.
+     * Parses etcd's flags like Go's flag package: one or two dashes, with the value after {@code =} or in the next
+     * argument, up to the first non-flag argument. A flag without a value is true, and the last duplicate wins. Returns
+     * an empty map if the program is not etcd.
      */
     public Map<String, String> flags() {
         Map<String, String> flags = new LinkedHashMap<>();
@@ -154,7 +152,7 @@ public record EtcdCommand(
             if (separator >= 0) {
                 flags.put(flag.substring(0, separator), flag.substring(separator + 1));
             } else if (i + 1 < argv.size() && !argv.get(i + 1).startsWith("-")) {
-                // This is the flag's value and not a separate argument: etcd accepts no such arguments.
+                // etcd accepts no positional arguments, so this must be the flag's value.
                 flags.put(flag, argv.get(++i));
             } else {
                 flags.put(flag, "true");

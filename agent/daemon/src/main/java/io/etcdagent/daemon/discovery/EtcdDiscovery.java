@@ -27,70 +27,70 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * Finds out the settings of this host's etcd: from systemd, from the files that the unit names, and from the running
- * process, if there is one. The settings of the process win over those of the unit.
+ * Discovers the settings of the local etcd from systemd, from the files that the unit refers to, and from the running
+ * process. The settings of the process take precedence.
  */
 public final class EtcdDiscovery {
 
     private final Systemctl systemctl;
     private final Path proc;
 
-    /** @param proc where the kernel lists the processes, {@code /proc} */
+    /**
+     * Creates the discovery.
+     *
+     * @param proc the mount point of procfs, normally {@code /proc}
+     */
     public EtcdDiscovery(Systemctl systemctl, Path proc) {
         this.systemctl = systemctl;
         this.proc = proc;
     }
 
     /**
-     * The result.
+     * The result of a discovery.
      *
-     * @param member empty if it is not known how etcd is run; then a problem says why
-     * @param unitUser the user that the unit runs as; empty if it is not known
-     * @param running whether etcd was running, so that its settings come from the process
-     * @param problems what an operator should fix on this host
+     * @param member empty if the settings could not be determined, in which case {@code problems} has the reason
+     * @param unitUser the user that the unit runs as; empty if unknown
+     * @param running whether the settings were read from a running process
+     * @param problems the problems that an operator should fix
      */
     public record DiscoveryResult(
             Optional<LocalMember> member, Optional<String> unitUser, boolean running, List<ConfigProblem> problems) {
 
-        /** The result for a host about which nothing is known. */
         public static DiscoveryResult unknown(List<ConfigProblem> problems) {
             return new DiscoveryResult(Optional.empty(), Optional.empty(), false, problems);
         }
 
-        /** Whether a later attempt may find out more, when etcd runs. */
+        /** Returns whether a later discovery may be more complete once etcd is running. */
         public boolean isProvisional() {
             return !running && !problems.isEmpty();
         }
     }
 
-    /** The member that a unit runs, or would run. */
+    /** Discovers the member that the unit runs or would run. */
     public DiscoveryResult discover(UnitName unit) {
         ServiceDefinition service;
         try {
             service = ServiceDefinition.read(systemctl, unit);
         } catch (SystemdException e) {
-            return unknownMember(String.valueOf(e.getMessage()), "");
+            return DiscoveryResult.unknown(List.of(ConfigProblem.blocking(String.valueOf(e.getMessage()))));
         }
         if (service.loadState().equals("masked")) {
             return unknownMember(
                     unit + " is masked, so it cannot be started and its settings cannot be read",
-                    "Unmask it with: systemctl unmask " + unit
-                            + "; or set ETCD_AGENT_ENDPOINT in /etc/default/etcd-agent");
+                    "Set ETCD_AGENT_ENDPOINT in /etc/default/etcd-agent, or run: systemctl unmask " + unit);
         }
         if (service.loadState().equals("not-found") || service.command().isEmpty()) {
             return unknownMember(
                     "systemd has no unit " + unit + " that starts a program (" + service.loadState() + ")",
-                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd here ('systemctl"
-                            + " list-units --all' shows all), then run: /usr/lib/etcd-agent/etcd-agent-adapt");
+                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), then run: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
         List<ConfigProblem> problems = new ArrayList<>();
         EtcdCommand nextCommand = buildCommand(service, Map.of(), problems, problems);
         Optional<String> proxy = nextCommand.proxyCommand();
         if (proxy.isPresent()) {
             return unknownMember(
-                    unit + " runs etcd's " + proxy.get()
-                            + ", not a member: this host has none, and what answers here belongs to another host",
-                    "Run the agent only on hosts that have a member; here: systemctl disable --now etcd-agent");
+                    unit + " runs etcd's " + proxy.get() + ", not a member, so its endpoint forwards to other hosts",
+                    "The agent belongs only on hosts with a member. To disable it: systemctl disable --now etcd-agent");
         }
         Optional<EtcdCommand> running = readRunningCommand(service, nextCommand, problems);
         Path directory = workingDirectory(service);
@@ -99,9 +99,9 @@ public final class EtcdDiscovery {
     }
 
     /**
-     * Reads how the unit will start etcd the next time.
+     * Reads the command and settings of the unit's next start.
      *
-     * @throws UnitException if systemd does not answer, or cannot start the unit
+     * @throws UnitException if systemd does not respond or cannot start the unit
      */
     public NextStart readNextStart(UnitName unit) throws UnitException {
         ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
@@ -131,13 +131,16 @@ public final class EtcdDiscovery {
                 unreadable);
     }
 
-    /** Newer versions of systemd report that for all units once any unit was enabled or disabled without a reload. */
+    /** Newer systemd versions flag every unit for a reload once any unit was enabled or disabled without one. */
     private boolean isReloadNeededGlobally() throws UnitException {
         return SystemdUnit.readDefinition(systemctl, new UnitName("systemd-journald.service"))
                 .reloadNeeded();
     }
 
-    /** Root must not run a program that etcd's user may control, and could read files that etcd cannot. */
+    /**
+     * Returns the prefix that switches from root to the unit's user. Root must not run a program that this user may
+     * control, and could read files that etcd cannot.
+     */
     private static List<String> launcher(ServiceDefinition service) {
         if (!"root".equals(System.getProperty("user.name"))
                 || Set.of("", "root", "0").contains(service.user())) {
@@ -157,18 +160,18 @@ public final class EtcdDiscovery {
     }
 
     /**
-     * Why etcd, if the unit started it now, would not join a cluster as a file of variables says, for operators; empty
-     * if it would.
+     * Returns the reason why etcd would ignore the join settings if it were started now, or empty if it would apply
+     * them.
      *
-     * @param file the file that the unit should read last, with the variables of {@code JoinSettings}. Its present
-     *     content does not matter
-     * @throws UnitException if systemd does not answer
+     * @param file the environment file for the {@code JoinSettings}, which the unit must read last. Its current content
+     *     is ignored
+     * @throws UnitException if systemd does not respond
      */
     public Optional<String> findJoinBlocker(UnitName unit, Path file) throws UnitException {
         ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
         if (!service.loadState().equals("loaded")) {
-            return Optional.of("systemd cannot start " + unit + " (" + service.loadState() + "); 'systemctl status "
-                    + unit + "' says why");
+            return Optional.of("systemd cannot start " + unit + " (" + service.loadState()
+                    + "). To see why: systemctl status " + unit);
         }
         List<ConfigProblem> readErrors = new ArrayList<>();
         EtcdCommand nextCommand =
@@ -181,11 +184,11 @@ public final class EtcdDiscovery {
     }
 
     /**
-     * The command and environment with which the unit will start etcd the next time.
+     * Builds the command and environment of the unit's next start.
      *
-     * @param assumedContent content to assume for some of the unit's environment files, instead of reading them
-     * @param missing receives the files without which systemd does not start the unit
-     * @param problems receives the files that cannot be read
+     * @param assumedContent the content to use for some environment files instead of reading them
+     * @param missing receives a problem for each required file that does not exist
+     * @param problems receives a problem for each unreadable file
      */
     private static EtcdCommand buildCommand(
             ServiceDefinition service,
@@ -202,7 +205,7 @@ public final class EtcdDiscovery {
                 } catch (NoSuchFileException e) {
                     if (!entry.optional()) {
                         missing.add(ConfigProblem.blocking(
-                                file + ", which " + service.unit() + " needs (EnvironmentFile=), does not exist", ""));
+                                "The environment file " + file + " of " + service.unit() + " does not exist"));
                     }
                 } catch (IOException e) {
                     problems.add(unreadable(service.unit().value(), file, e));
@@ -229,7 +232,7 @@ public final class EtcdDiscovery {
         content.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in " + file)));
     }
 
-    /** The files of one EnvironmentFile= setting. A pattern stands for all files that match it, sorted by name. */
+    /** Resolves one EnvironmentFile= entry. A glob expands to all matching files, sorted by name. */
     private static List<Path> resolveFiles(EnvironmentFileEntry entry, List<ConfigProblem> problems) {
         Path path = Path.of(entry.path());
         Path directory = path.getParent();
@@ -250,38 +253,37 @@ public final class EtcdDiscovery {
     static ConfigProblem unreadable(String owner, Path file, IOException e) {
         String reason = e instanceof AccessDeniedException
                 ? ReadAccess.describeDenial(file)
-                : e instanceof NoSuchFileException ? "it does not exist" : String.valueOf(e.getMessage());
-        return ConfigProblem.blocking(file + ", with the settings of " + owner + ", cannot be read: " + reason, "");
+                : e instanceof NoSuchFileException ? "no such file" : String.valueOf(e.getMessage());
+        return ConfigProblem.blocking("Cannot read the settings of " + owner + " from " + file + ": " + reason);
     }
 
     /**
-     * The command and environment of the running process, if there is one and this user may see it. They include
-     * everything except the content of a config file. So whatever else could not be read matters only for the next
-     * start, and is no more than a warning.
+     * Returns the command and environment of the running process if it is visible. They determine all settings except
+     * those in a config file, so existing problems affect only the next start and are downgraded to warnings.
      */
     private Optional<EtcdCommand> readRunningCommand(
             ServiceDefinition service, EtcdCommand nextCommand, List<ConfigProblem> problems) {
         String origin = "of the running process of " + service.unit();
-        // An agent that runs as another user sees the arguments, but not the environment (proc(5)).
+        // An agent that runs as another user can read the arguments but not the environment (proc(5)).
         Optional<Map<String, SourcedValue<String>>> environment = readProcFile(service.mainPid(), "environ")
                 .map(assignments -> EtcdCommand.environment(assignments, origin));
         Optional<EtcdCommand> running = readProcFile(service.mainPid(), "cmdline")
                 .map(argv -> new EtcdCommand(argv, origin, environment.orElse(nextCommand.environment()), false))
                 .filter(EtcdCommand::isEtcd);
         if (running.isPresent() && environment.isPresent()) {
-            problems.replaceAll(problem -> ConfigProblem.warning(problem.message(), problem.remedy()));
+            problems.replaceAll(ConfigProblem::asWarning);
         }
         return running;
     }
 
-    /** The arguments or variables of a process; empty if there are none, or this user may not see them. */
+    /** Reads a NUL-separated file of a process. Returns empty if it has no entries or is not readable. */
     private Optional<List<String>> readProcFile(long pid, String file) {
         try {
             String text = Files.readString(proc.resolve(Long.toString(pid)).resolve(file), StandardCharsets.UTF_8);
-            return Optional.of(Stream.of(text.split("\0", -1))
-                            .filter(entry -> !entry.isEmpty())
-                            .toList())
-                    .filter(argv -> !argv.isEmpty());
+            List<String> entries = Stream.of(text.split("\0", -1))
+                    .filter(entry -> !entry.isEmpty())
+                    .toList();
+            return entries.isEmpty() ? Optional.empty() : Optional.of(entries);
         } catch (IOException e) {
             return Optional.empty();
         }

@@ -12,11 +12,9 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
-/**
- * etcd's settings, by the names of its flags, each with where it was set. An empty value counts as not set; then etcd's
- * default applies.
- */
+/** etcd's settings by flag name, each with its source. An empty value counts as unset, so etcd's default applies. */
 public final class EtcdSettings {
 
     /** The defaults of etcd 3.4 to 3.6 (embed/config.go). */
@@ -28,34 +26,32 @@ public final class EtcdSettings {
             "initial-cluster-state", "new");
 
     private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "[::]");
+    private static final Set<String> TRUE_VALUES = Set.of("true", "1", "t", "y", "yes", "on");
 
     private final Map<String, SourcedValue<String>> values;
     private final Path workingDirectory;
 
-    /**
-     * The program that starts etcd with flags and variables that the agent cannot see; empty if etcd is started
-     * directly.
-     */
-    private final String wrapper;
+    /** The program that starts etcd and may pass settings that the agent cannot see; null if etcd is started directly. */
+    private final @Nullable String wrapper;
 
-    private EtcdSettings(Map<String, SourcedValue<String>> values, Path workingDirectory, String wrapper) {
+    private EtcdSettings(Map<String, SourcedValue<String>> values, Path workingDirectory, @Nullable String wrapper) {
         this.values = Collections.unmodifiableMap(values);
         this.workingDirectory = workingDirectory;
         this.wrapper = wrapper;
     }
 
     /**
-     * Settings that all come from one place.
+     * Creates settings that have a single source.
      *
-     * @param content by the names of the flags
-     * @param origin for people, such as {@code in /etc/etcd.yml}
-     * @param workingDirectory where etcd is started, and where relative paths begin
+     * @param content the values by flag name
+     * @param origin the source for messages, such as {@code in /etc/etcd.yml}
+     * @param workingDirectory etcd's working directory, against which relative paths are resolved
      */
     public static EtcdSettings of(Map<String, String> content, String origin, Path workingDirectory) {
-        return new EtcdSettings(Map.of(), workingDirectory, "").replaceWith(content, origin);
+        return new EtcdSettings(Map.of(), workingDirectory, null).replaceWith(content, origin);
     }
 
-    /** Settings from flags and variables; a flag wins over its variable. */
+    /** Creates settings from flags and variables. A flag takes precedence over its variable. */
     public static EtcdSettings of(EtcdCommand command, Path workingDirectory) {
         Map<String, SourcedValue<String>> values = new LinkedHashMap<>();
         command.environment().forEach((variable, value) -> {
@@ -66,18 +62,17 @@ public final class EtcdSettings {
         command.flags()
                 .forEach((flag, value) ->
                         values.put(flag, new SourcedValue<>(value, "--" + flag + " " + command.origin())));
-        return new EtcdSettings(values, workingDirectory, command.isEtcd() ? "" : command.program());
+        return new EtcdSettings(values, workingDirectory, command.isEtcd() ? null : command.program());
     }
 
-    /** The name of the flag that corresponds to a variable. */
+    /** Returns the flag name for a variable. */
     static String flag(String variable) {
         return variable.substring("ETCD_".length()).toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
     /**
-     * The settings of a config file, which replace all others: with a config file etcd ignores flags and variables
-     * ("other configuration command line flags and environment variables will be ignored if provided",
-     * etcdmain/config.go).
+     * Replaces all values with those of a config file, because etcd then ignores flags and variables
+     * (etcdmain/config.go).
      */
     EtcdSettings replaceWith(Map<String, String> content, String origin) {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>();
@@ -86,8 +81,8 @@ public final class EtcdSettings {
     }
 
     /**
-     * These settings, but with the sources from the definition wherever both have the same value, because that is where
-     * an operator changes them.
+     * Returns a copy that takes its sources from {@code definition} wherever the values are equal, because that is
+     * where an operator would change them.
      */
     EtcdSettings withSources(EtcdSettings definition) {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
@@ -98,73 +93,69 @@ public final class EtcdSettings {
         return new EtcdSettings(result, workingDirectory, wrapper);
     }
 
-    /** A setting, or etcd's default; empty if it is not set and has no default. */
+    /** Returns a setting or etcd's default, or empty if there is neither. */
     public Optional<SourcedValue<String>> get(String name) {
         return Optional.ofNullable(values.get(name))
                 .filter(setting -> !setting.value().isEmpty())
                 .or(() -> Optional.ofNullable(DEFAULTS.get(name)).map(this::defaultValue));
     }
 
-    /** The name of the variable that corresponds to a flag. */
+    /** Returns the variable name for a flag. */
     public static String variable(String flag) {
         return "ETCD_" + flag.toUpperCase(Locale.ROOT).replace('-', '_');
     }
 
-    /** Whether a setting has a value other than by default. */
+    /** Returns whether a setting is set explicitly. */
     public boolean isSet(String name) {
         return values.containsKey(name) && !values.get(name).value().isEmpty();
     }
 
-    /** The directory of the write-ahead log. */
+    /** Returns the effective WAL directory. */
     public SourcedValue<Path> walDirectory() {
         return path("wal-dir").orElseGet(() -> dataDirectory().map(data -> data.resolve("member/wal")));
     }
 
-    /** The names of all settings that are set. */
+    /** Returns the names of all settings that are present. */
     public Set<String> names() {
         return values.keySet();
     }
 
     private SourcedValue<String> defaultValue(String value) {
-        return wrapper.isEmpty()
+        return wrapper == null
                 ? new SourcedValue<>(value, "etcd's default")
-                : new SourcedValue<>(value, wrapper + " may set it; etcd's default otherwise", false);
+                : new SourcedValue<>(value, "etcd's default, unless " + wrapper + " sets it", false);
     }
 
-    /** Whether a boolean setting is true. */
     public boolean isEnabled(String name) {
         return get(name)
-                .filter(setting -> List.of("true", "1", "t", "y", "yes", "on")
-                        .contains(setting.value().toLowerCase(Locale.ROOT)))
-                .isPresent();
+                .map(setting -> TRUE_VALUES.contains(setting.value().toLowerCase(Locale.ROOT)))
+                .orElse(false);
     }
 
-    /** Where etcd is started. */
     public Path workingDirectory() {
         return workingDirectory;
     }
 
-    /** A file or directory; a relative path begins where etcd is started. */
+    /** Returns a path setting, resolved against etcd's working directory. */
     public Optional<SourcedValue<Path>> path(String name) {
         return get(name).map(setting -> setting.map(workingDirectory::resolve));
     }
 
-    /** The data directory; etcd derives it from the member's name if it is not set. */
+    /** Returns the data directory. By default, etcd derives it from the member name. */
     public SourcedValue<Path> dataDirectory() {
         return path("data-dir").orElseGet(() -> {
             SourcedValue<String> name = name();
             String defaultName = name.value() + ".etcd";
-            return (wrapper.isEmpty() ? name.map(ignored -> defaultName) : defaultValue(defaultName))
+            return (wrapper == null ? name.map(ignored -> defaultName) : defaultValue(defaultName))
                     .map(workingDirectory::resolve);
         });
     }
 
-    /** The name of the member. */
     public SourcedValue<String> name() {
         return get("name").orElseThrow();
     }
 
-    /** A list of URLs with host and port. etcd also accepts the paths of Unix sockets, which are left out here. */
+    /** Returns a list of URLs. Unix socket URLs, which etcd also accepts, are omitted. */
     public SourcedValue<List<URI>> urls(String name) {
         return get(name).orElseGet(() -> defaultValue("")).map(EtcdSettings::parseUrls);
     }
@@ -177,7 +168,7 @@ public final class EtcdSettings {
                 .toList();
     }
 
-    /** Parses an http or https URL with host and port; empty if it is not one. */
+    /** Parses an HTTP or HTTPS URL with a host and a port. Returns empty for anything else. */
     public static Optional<URI> parseUrl(String text) {
         try {
             URI url = new URI(text.replaceFirst("/+$", ""));
@@ -188,10 +179,7 @@ public final class EtcdSettings {
         }
     }
 
-    /**
-     * Whether this address stands for all addresses of the host that listens. A client that connects to it reaches its
-     * own host.
-     */
+    /** Returns whether the URL has a wildcard address. A client that connects to such a URL reaches its own host. */
     public static boolean isWildcard(URI url) {
         return WILDCARDS.contains(UrlHost.of(url));
     }

@@ -12,56 +12,56 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Checks whether a unit's etcd, if it were started now, would join a cluster as a file of variables says. It decides by
- * what etcd would get from the unit if a join were already in that file, and reads nothing itself.
+ * Checks whether etcd would apply the join settings in an environment file if it were started now. The check evaluates
+ * the unit with placeholder values in that file, and performs no I/O.
  */
 final class JoinCheck {
 
-    /** The content to assume for the file. No member has such a name. */
-    static final Map<String, String> PLACEHOLDER_VARIABLES = JoinSettings.variables("of-a-join=http://join.invalid:1");
+    /** The assumed content of the file, with a member name that no real cluster uses. */
+    static final Map<String, String> PLACEHOLDER_VARIABLES =
+            JoinSettings.variables("join-placeholder=http://join.invalid:1");
 
-    private static final String NO_SIDE_EFFECTS =
-            " etcd ignores these settings once a member has data, so nothing else changes";
+    private static final String NO_SIDE_EFFECTS = " This is safe, because a member with data ignores these settings.";
 
     private JoinCheck() {}
 
     /**
-     * What prevents the join, and what to do about it, for operators; empty if nothing does.
+     * Returns the reason why the join would fail and how to fix it, or empty if it would succeed.
      *
-     * @param nextCommand the command and environment of the next start, with {@link #PLACEHOLDER_VARIABLES} in the file
-     * @param readErrors the settings of the unit that could not be read
+     * @param nextCommand the command of the next start, with {@link #PLACEHOLDER_VARIABLES} in the file
+     * @param readErrors the errors from reading the unit's environment files
      */
     static Optional<String> findBlocker(
             ServiceDefinition service, Path file, EtcdCommand nextCommand, List<ConfigProblem> readErrors) {
         String unit = service.unit().value();
-        // systemd uses what it has read until somebody reloads it, and that may happen while the member joins.
+        // A reload during the join would change the settings that were checked here.
         if (service.reloadNeeded()) {
             return Optional.of("the files of " + unit
-                    + " have changed since systemd read them, so it is not known how etcd will start. Run as root:"
-                    + " systemctl daemon-reload");
+                    + " have changed since systemd loaded them. Run as root: systemctl daemon-reload");
         }
         if (service.environmentFiles().stream().noneMatch(entry -> entry.path().equals(file.toString()))) {
-            return Optional.of(unit + " does not read " + file
-                    + ", which tells etcd how to join: its drop-in etcd-agent.conf is missing or masked ('systemctl"
-                    + " cat " + unit + "' shows all). Run as root: /usr/lib/etcd-agent/etcd-agent-adapt");
+            return Optional.of(
+                    unit + " does not read " + file
+                            + " because its drop-in etcd-agent.conf is missing or masked. Run as root: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
         if (!readErrors.isEmpty()) {
-            return Optional.of(readErrors.get(0).describe() + ". It could set how etcd joins");
+            return Optional.of("an unreadable file could override the join settings. "
+                    + readErrors.get(0).describe() + ".");
         }
         if (!nextCommand.isEtcd()) {
-            return Optional.of("ExecStart of " + unit + " runs " + nextCommand.program()
-                    + ", so the agent cannot see whether etcd gets the unit's variables. Let ExecStart run etcd"
-                    + " itself, then: systemctl daemon-reload");
+            return Optional.of(
+                    "ExecStart of " + unit + " runs " + nextCommand.program()
+                            + ", so the agent cannot verify that etcd receives the unit's variables. Change ExecStart to run etcd directly, then run: systemctl daemon-reload");
         }
         EtcdSettings settings = EtcdSettings.of(nextCommand, Path.of("/"));
         Optional<SourcedValue<String>> configFile = settings.get("config-file");
         if (configFile.isPresent()) {
-            return Optional.of(unit + " takes all its settings from "
-                    + configFile.get().value() + " (" + configFile.get().source()
-                    + "), and etcd ignores environment variables if it has a config file. Move the settings to an"
-                    + " environment file (ETCD_NAME=…, in EnvironmentFile=), then: systemctl daemon-reload");
+            return Optional.of(
+                    unit + " reads all its settings from " + configFile.get().value() + " ("
+                            + configFile.get().source()
+                            + "), so etcd ignores environment variables. Move the settings to an EnvironmentFile=, then run: systemctl daemon-reload");
         }
-        // etcd does not even start with both the flag and the variable (pkg/flags/flag.go).
+        // etcd refuses to start if both a flag and its variable are set (pkg/flags/flag.go).
         String flags = PLACEHOLDER_VARIABLES.keySet().stream()
                 .map(EtcdSettings::flag)
                 .filter(nextCommand.flags()::containsKey)
@@ -69,26 +69,27 @@ final class JoinCheck {
                 .collect(Collectors.joining(" and "));
         if (!flags.isEmpty()) {
             return Optional.of("ExecStart of " + unit + " has " + flags
-                    + ", and etcd does not start if a variable sets the same. Remove that from the command line"
-                    + " (systemctl edit --full " + unit + "), or use variables instead (ETCD_…)." + NO_SIDE_EFFECTS);
+                    + ", which would conflict with the join variables. Remove these flags, or replace them with ETCD_* variables."
+                    + NO_SIDE_EFFECTS + " To edit the unit: systemctl edit --full " + unit);
         }
         List<String> conflicts = new ArrayList<>();
         PLACEHOLDER_VARIABLES.forEach((name, value) -> {
             Optional<SourcedValue<String>> setting = nextCommand.variable(name);
+            // Some join variables are empty, which is the same as unset.
             if (!setting.map(SourcedValue::value).orElse("").equals(value)) {
                 conflicts.add(setting.map(SourcedValue::source).orElse(name + " removed by UnsetEnvironment="));
             }
         });
         if (!conflicts.isEmpty()) {
-            return Optional.of(unit + " has " + String.join(" and ", conflicts) + ", which comes after " + file
-                    + " and overrides it. Set that earlier, in the unit or in a drop-in whose name sorts before"
-                    + " etcd-agent.conf, then: systemctl daemon-reload." + NO_SIDE_EFFECTS);
+            return Optional.of(unit + " has " + String.join(" and ", conflicts) + ", which overrides " + file
+                    + ". Move it to the unit or to a drop-in that sorts before etcd-agent.conf." + NO_SIDE_EFFECTS
+                    + " Then run: systemctl daemon-reload");
         }
         return Stream.of("discovery-endpoints", "discovery-token")
                 .flatMap(name -> settings.get(name).stream())
                 .findFirst()
-                .map(setting -> unit + " finds its cluster by discovery (" + setting.source()
-                        + "), which etcd does not accept together with a list of members. Remove that setting, then:"
-                        + " systemctl daemon-reload. etcd ignores it once a member has data");
+                .map(setting -> unit + " uses discovery (" + setting.source()
+                        + "), which etcd does not accept together with a member list. Remove the discovery settings."
+                        + NO_SIDE_EFFECTS + " Then run: systemctl daemon-reload");
     }
 }

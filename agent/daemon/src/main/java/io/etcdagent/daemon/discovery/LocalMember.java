@@ -15,12 +15,12 @@ import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
- * This host's member according to its settings, and how the agent connects to it.
+ * The local member according to its settings, and the parameters with which the agent connects to it.
  *
- * @param endpoint where the agent connects; empty if the member listens on no address
- * @param ca the CAs to verify its certificate with; empty without TLS, or if none are known
- * @param certificate the client certificate to present to it; empty if it requires none
- * @param key the private key of that certificate
+ * @param endpoint the URL that the agent connects to; empty if the member listens on no TCP address
+ * @param ca the CA file that verifies the member's certificate; empty without TLS or if none was found
+ * @param certificate the client certificate to present; empty if the member requires none
+ * @param key the private key of the client certificate
  * @param serverCertificate the certificate that the member presents; empty without TLS
  */
 public record LocalMember(
@@ -31,20 +31,20 @@ public record LocalMember(
         Optional<SourcedValue<Path>> key,
         Optional<CertificateFile> serverCertificate) {
 
-    /** etcd's quota if none is set (DefaultQuotaBytes in server/etcdserver/quota.go). */
-    private static final long DEFAULT_QUOTA = 2L << 30;
+    /** DefaultQuotaBytes in server/etcdserver/quota.go. */
+    private static final long DEFAULT_QUOTA_BYTES = 2L << 30;
 
     /** The certificate that {@code --auto-tls} creates, relative to the data directory. */
     private static final String AUTO_TLS_CERTIFICATE = "fixtures/client/cert.pem";
 
-    private static final List<String> LOOPBACKS = List.of("127.0.0.1", "localhost", "[::1]");
+    private static final List<String> LOOPBACK_HOSTS = List.of("127.0.0.1", "localhost", "[::1]");
 
     private record KeyPairFiles(SourcedValue<Path> certificate, SourcedValue<Path> key) {}
 
     /**
-     * Decides how the agent connects to the member. Makes no connection.
+     * Derives the connection parameters from etcd's settings, without connecting.
      *
-     * @param command what etcd was started with; operators sometimes put variables for etcdctl there, too
+     * @param command etcd's command, whose environment may also contain etcdctl variables
      * @param certificates the certificates that etcd presents, by file
      */
     static LocalMember of(EtcdSettings settings, EtcdCommand command, Map<Path, CertificateFile> certificates) {
@@ -59,7 +59,7 @@ public record LocalMember(
                     settings, endpoint, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
         }
         Optional<SourcedValue<Path>> ca = authority(settings, command);
-        // Without a CA the agent cannot verify the member, and it presents its certificate only to verified members.
+        // The agent presents its certificate only to a member that it can verify, which requires a CA.
         Optional<KeyPairFiles> client = ca.flatMap(ignored -> clientCertificate(settings, command, certificates));
         return new LocalMember(
                 settings,
@@ -71,10 +71,15 @@ public record LocalMember(
     }
 
     /**
-     * Chooses the URL to connect to, in this order: an advertised URL on which the member listens, so that the agent
-     * sees what others see; an address on which it listens; loopback, if it listens on all addresses; any other
-     * advertised URL. The last is a last resort, because it may lead to a load balancer and so to another member. The
-     * first URL for which the member's certificate is valid wins, or simply the first one if it is valid for none.
+     * Chooses the first candidate URL that the member's certificate covers, or else the first candidate. The candidates
+     * are, in order:
+     *
+     * <ol>
+     *   <li>advertised URLs that the member listens on, so that the agent connects like other clients;
+     *   <li>other specific listen addresses;
+     *   <li>loopback, if the member listens on a wildcard address;
+     *   <li>any other advertised URL, as a last resort because a load balancer may route it to another member.
+     * </ol>
      */
     private static Optional<SourcedValue<URI>> endpoint(EtcdSettings settings, Optional<CertificateInfo> certificate) {
         SourcedValue<List<URI>> listenUrls = settings.urls("listen-client-urls");
@@ -100,15 +105,14 @@ public record LocalMember(
     }
 
     private static Stream<SourcedValue<URI>> toLoopbackUrls(SourcedValue<URI> listenUrl) {
-        return LOOPBACKS.stream()
+        return LOOPBACK_HOSTS.stream()
                 .map(host ->
                         listenUrl.map(url -> URI.create(url.getScheme() + "://" + host + ":" + UrlHost.port(url))));
     }
 
     /**
-     * The CAs to verify etcd's certificate with: those that etcd verifies its clients with, because one CA usually
-     * signs both sides; else those that etcdctl is told to use; else the certificate of {@code --auto-tls}; else the
-     * CAs for peers.
+     * Returns the CA file that verifies etcd's certificate. The first choice is etcd's client CA, because one CA
+     * usually signs both sides. The fallbacks are etcdctl's CA, the {@code --auto-tls} certificate and the peer CA.
      */
     private static Optional<SourcedValue<Path>> authority(EtcdSettings settings, EtcdCommand command) {
         return settings.path("trusted-ca-file")
@@ -121,9 +125,9 @@ public record LocalMember(
     }
 
     /**
-     * The client certificate, if etcd requires one, which it does as soon as it has CAs for clients
-     * (client/pkg/transport/listener.go). It is the one that etcd connects to itself with; else etcd's server
-     * certificate, if that may be used by clients; else that of etcdctl.
+     * Returns the client certificate if etcd requires one, which it does whenever it has a client CA
+     * (client/pkg/transport/listener.go). The candidates are etcd's own client certificate, its server certificate if
+     * that allows client authentication, and etcdctl's certificate.
      */
     private static Optional<KeyPairFiles> clientCertificate(
             EtcdSettings settings, EtcdCommand command, Map<Path, CertificateFile> certificates) {
@@ -157,17 +161,17 @@ public record LocalMember(
         return variable.map(setting -> setting.map(settings.workingDirectory()::resolve));
     }
 
-    /** The directory of the WAL, if it is set apart from the data directory. */
+    /** Returns the WAL directory if it is set explicitly. */
     public Optional<Path> walDirectory() {
         return settings.path("wal-dir").map(SourcedValue::value);
     }
 
-    /** The URLs where other members reach this one. */
+    /** Returns the advertised peer URLs. */
     public List<URI> peerUrls() {
         return settings.urls("initial-advertise-peer-urls").value();
     }
 
-    /** The peer URLs of all members, including this one, at the time when it founded or joined the cluster. */
+    /** Returns the peer URLs of all members in the initial cluster, including this one. */
     public List<URI> initialPeerUrls() {
         return settings.get("initial-cluster")
                 .map(setting -> EtcdSettings.parseUrls(setting.value().replaceAll("(^|,)[^=,]*=", "$1")))
@@ -175,10 +179,8 @@ public record LocalMember(
     }
 
     /**
-     * Where the other members of the initial cluster probably serve clients: on their own hosts, with the same scheme
-     * and port as this member.
-     *
-     * @param local the client URL of this member
+     * Guesses the client URLs of the other initial members from their peer hosts and the scheme and port of the local
+     * client URL.
      */
     public List<URI> guessPeerClientUrls(URI local) {
         return initialPeerUrls().stream()
@@ -189,19 +191,19 @@ public record LocalMember(
                 .toList();
     }
 
-    /** The quota for the backend file, in bytes; empty if there is no limit, or if the setting is malformed. */
+    /** Returns the database quota, or empty if it is disabled or the setting is malformed. */
     public OptionalLong quotaBytes() {
         try {
             long quota = settings.get("quota-backend-bytes")
                     .map(setting -> Long.decode(setting.value().strip()))
                     .orElse(0L);
-            return quota < 0 ? OptionalLong.empty() : OptionalLong.of(quota == 0 ? DEFAULT_QUOTA : quota);
+            return quota < 0 ? OptionalLong.empty() : OptionalLong.of(quota == 0 ? DEFAULT_QUOTA_BYTES : quota);
         } catch (NumberFormatException e) {
             return OptionalLong.empty();
         }
     }
 
-    /** Where the member serves metrics besides its client URLs, as URLs that work on this host. */
+    /** Returns the additional URLs that serve metrics, with wildcard addresses replaced by localhost. */
     public List<URI> metricsUrls() {
         return Stream.of("listen-metrics-urls", "listen-client-http-urls")
                 .flatMap(name -> settings.urls(name).value().stream())
@@ -211,7 +213,7 @@ public record LocalMember(
                 .toList();
     }
 
-    /** The files with the certificates that the member presents and the CAs that it trusts, without duplicates. */
+    /** Returns the distinct certificate and CA files of the member. */
     public List<Path> certificateFiles() {
         return Stream.of("cert-file", "client-cert-file", "peer-cert-file", "trusted-ca-file", "peer-trusted-ca-file")
                 .flatMap(name -> settings.path(name).stream())
@@ -220,7 +222,7 @@ public record LocalMember(
                 .toList();
     }
 
-    /** The member's log file, if it writes one. */
+    /** Returns etcd's log file if it logs to one. */
     public Optional<Path> logFile() {
         return settings.get("log-outputs").stream()
                 .flatMap(setting -> Stream.of(setting.value().split(",", -1)))
@@ -231,20 +233,20 @@ public record LocalMember(
     }
 
     /**
-     * Says, in a sentence, that the member that answers is not the configured one; empty if it is, or if it has not
-     * started yet. etcd tells the other members its name at each start.
+     * Returns a message if the responding member does not have the configured name. Returns empty for an unstarted
+     * member, because etcd publishes its name at each start.
      */
     public Optional<String> describeNameMismatch(Member responder) {
         SourcedValue<String> name = settings.name();
         return responder.name().isEmpty() || !name.certain() || responder.name().equals(name.value())
                 ? Optional.empty()
-                : Optional.of("This node's member is named " + name.value() + " (" + name.source()
-                        + "), but " + responder.label()
-                        + " answers at its endpoint: the endpoint belongs to another member, or etcd was not restarted"
-                        + " after it got this name; see: etcd-agent --check-config");
+                : Optional.of(
+                        "The local member is configured as " + name.value() + " (" + name.source() + "), but "
+                                + responder.label()
+                                + " responds at its endpoint. Either the endpoint is wrong, or etcd was not restarted after a rename. Run: etcd-agent --check-config");
     }
 
-    /** The files with which the member connects to its peers; empty unless a CA, a certificate and a key are set. */
+    /** Returns the TLS files for connections to peers, or empty unless a CA, a certificate and a key are set. */
     public Optional<TlsFiles> peerClientFiles() {
         String prefix = settings.path("peer-client-cert-file").isPresent() ? "peer-client-" : "peer-";
         Optional<Path> cert = settings.path(prefix + "cert-file").map(SourcedValue::value);

@@ -5,16 +5,16 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * How etcd will be started the next time, as its unit and the files that the unit names say now.
+ * The command and settings of etcd's next start, according to the current unit and the files that it refers to.
  *
  * @param unit the name of the unit, for messages
- * @param command etcd's own command line, or that of a wrapper whose effect the agent cannot see
- * @param configFile empty if etcd has none, or if it cannot be read
- * @param running the settings of the running process; empty if there is none, or if it is not visible
- * @param launcher the command that runs a program as the unit's user; empty if this process can do that by itself
- * @param reloadNeeded whether the unit's files have changed since systemd read them
- * @param errors the problems that will keep etcd from starting, such as a missing environment file
- * @param unreadable the files with settings that systemd can read but the agent cannot
+ * @param command the command line of etcd, or of a wrapper whose effect is unknown
+ * @param configFile empty if etcd has none or it is unreadable
+ * @param running the settings of the running process; empty if there is none or it is not visible
+ * @param launcher the command prefix that switches to the unit's user; empty if no switch is needed
+ * @param reloadNeeded whether the unit's files have changed since systemd loaded them
+ * @param errors the problems that will prevent the start, such as a missing environment file
+ * @param unreadable the settings files that systemd can read but the agent cannot
  */
 public record NextStart(
         String unit,
@@ -27,7 +27,7 @@ public record NextStart(
         List<ConfigProblem> errors,
         List<ConfigProblem> unreadable) {
 
-    /** Whether {@link #settings} are certainly all the settings that etcd will get. */
+    /** Returns whether {@link #settings} is known to contain every setting that etcd will receive. */
     public boolean isComplete() {
         return command.isEtcd() && errors.isEmpty() && unreadable.isEmpty();
     }

@@ -3,10 +3,10 @@ package io.etcdagent.daemon.discovery;
 import java.util.function.Function;
 
 /**
- * A value, and where it was set.
+ * A setting's value and its source.
  *
- * @param source for people, such as {@code ETCD_NAME in /etc/default/etcd}
- * @param certain false if another program starts etcd, and may set a different value that the agent cannot see
+ * @param source the source for messages, such as {@code ETCD_NAME in /etc/default/etcd}
+ * @param certain false if a wrapper starts etcd and may set a different value
  */
 public record SourcedValue<T>(T value, String source, boolean certain) {
 
@@ -14,7 +14,7 @@ public record SourcedValue<T>(T value, String source, boolean certain) {
         this(value, source, true);
     }
 
-    /** Another value that is derived from this one, with the same source. */
+    /** Returns a derived value with the same source. */
     public <R> SourcedValue<R> map(Function<? super T, ? extends R> mapper) {
         return new SourcedValue<>(mapper.apply(value), source, certain);
     }

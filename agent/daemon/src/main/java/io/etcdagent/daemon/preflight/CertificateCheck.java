@@ -29,22 +29,27 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Checks the member's own TLS files. Connections outlive their certificates, so a member with a bad one looks healthy
- * until it restarts, and then does not get back in. Not thread-safe.
+ * Checks the member's TLS files. Established connections outlive their certificates, so a member with an invalid one
+ * looks healthy until it restarts and cannot rejoin. Not thread-safe.
  */
 final class CertificateCheck {
 
-    private static final String RENEW_REMEDY = "Issue a new certificate; etcd reads it without a restart";
+    private static final String RENEW_REMEDY = "Issue a new certificate, which etcd loads without a restart";
 
     private final Optional<Path> agentCa;
     private final ResultCache<List<PreflightFinding>> cache = new ResultCache<>(List::isEmpty);
 
-    /** @param agentCa the CAs with which the agent verifies its member, which may differ from those that etcd trusts */
+    /**
+     * Creates the check.
+     *
+     * @param agentCa the CA file that the agent verifies its member with, which may differ from the one that etcd
+     *     trusts
+     */
     CertificateCheck(Optional<Path> agentCa) {
         this.agentCa = agentCa;
     }
 
-    /** The TLS files that the settings name. */
+    /** Returns the TLS files that the settings refer to. */
     static List<Path> files(EtcdSettings settings) {
         return settings.names().stream()
                 .filter(name -> name.matches(".*(cert|key|ca)-file"))
@@ -54,7 +59,7 @@ final class CertificateCheck {
     }
 
     List<PreflightFinding> check(EtcdSettings settings, Instant now) throws IOException {
-        // Signatures are expensive, and one restart checks them several times.
+        // Signature verification is expensive, and one restart runs this check several times.
         Object input = List.of(
                 settings.names().stream().map(settings::get).toList(),
                 Stream.concat(files(settings).stream(), agentCa.stream())
@@ -104,21 +109,21 @@ final class CertificateCheck {
                             + " lacks the extended key usage serverAuth, so the other members would reject it.",
                     RENEW_REMEDY));
         }
-        // With DNS discovery the members verify the domain instead.
+        // With DNS discovery, the members verify the domain instead.
         if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
             return;
         }
         for (URI url : settings.urls("initial-advertise-peer-urls").value()) {
             if (url.getScheme().equals("https") && !info.matchesHost(UrlHost.of(url))) {
                 findings.add(invalid(
-                        "The peer certificate " + certificate.file() + " does not cover the peer URL " + url + ", only "
-                                + info.hosts() + ".",
-                        "Issue it with " + UrlHost.of(url) + " among its subject alternative names"));
+                        "The peer certificate " + certificate.file() + " is valid for " + info.hosts()
+                                + " but not for the peer URL " + url + ".",
+                        "Reissue it with " + UrlHost.of(url) + " as a subject alternative name"));
             }
         }
     }
 
-    /** Checks a certificate and its key, and returns the certificate if both are set and can be read. */
+    /** Checks a certificate and its key. Returns the certificate if both are set and readable. */
     private static Optional<CertificateFile> checkPair(
             EtcdSettings settings,
             String prefix,
@@ -128,7 +133,7 @@ final class CertificateCheck {
         Optional<Path> path = file(settings, prefix + "cert-file");
         Optional<Path> key = file(settings, prefix + "key-file");
         if (path.isEmpty() || key.isEmpty()) {
-            // etcd makes its own (auto-tls), or rejects the settings.
+            // etcd either generates a certificate (auto-tls) or rejects the settings.
             return Optional.empty();
         }
         try {
@@ -146,13 +151,13 @@ final class CertificateCheck {
                         invalid(
                                 "The certificate " + path.get() + " does not chain to a valid CA in "
                                         + authorities.get(0) + ".",
-                                "Put back a certificate of that CA. To change the CA, first add the new one to the CA files of all members and restart each of them"));
+                                "Restore a certificate from that CA. To change the CA, first add the new one to the CA files of all members and restart each member"));
             }
             return info.map(ignored -> certificate);
         } catch (TlsFilesException e) {
             findings.add(invalid(
-                    "A TLS file cannot be used: " + e.getMessage() + ".",
-                    "Correct the file, or the setting that names it"));
+                    "Cannot load a TLS file: " + e.getMessage() + ".",
+                    "Correct the file or the setting that refers to it"));
             return Optional.empty();
         }
     }
@@ -163,7 +168,7 @@ final class CertificateCheck {
         for (Path file : authorities) {
             roots.addAll(AgentPem.of(file).certificates());
         }
-        // Go, unlike the JDK, also requires the root to be valid.
+        // Unlike the JDK, Go also checks the validity period of the root.
         roots.removeIf(root -> now.isBefore(root.getNotBefore().toInstant())
                 || now.isAfter(root.getNotAfter().toInstant()));
         if (roots.contains(chain.get(0))) {

@@ -31,43 +31,51 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Checks that etcd will find this member's data. Without a write-ahead log etcd bootstraps: it founds an empty cluster
- * with the old cluster ID, or votes as a member that has forgotten its log. Not thread-safe.
+ * Checks that etcd will find the local member's data. Without a WAL, etcd bootstraps: it creates an empty cluster with
+ * the old cluster ID, or votes again as a member that has lost its log. Not thread-safe.
  */
 final class DataCheck {
 
     private static final Logger log = LoggerFactory.getLogger(DataCheck.class);
 
-    /** The metadata follows the checksum at the beginning of each segment. */
+    /** The metadata record follows the checksum record at the start of each segment. */
     private static final int MAX_HEADER_RECORDS = 3;
 
-    /** The beginning of a log is the same whether or not etcd runs, and the kernel takes 10 ms to list its locks. */
+    /** The WAL header does not change while etcd runs, and reading /proc/locks takes 10 ms. */
     private static final LockTable NO_LOCKS = new LockTable(Path.of("/dev/null"));
 
+    private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct";
+    private static final String MOVED_DATA_REMEDY =
+            "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop, move it, and run etcd-agentctl start";
     private final AtomicFile lastWalDirectory;
     private final Predicate<Path> isHidden;
 
     /**
-     * Reads nothing yet.
+     * Creates the check without performing any I/O.
      *
-     * @param lastWalDirectory where a log was found last. Behind a wrapper, nothing else shows where a stopped etcd has it
-     * @param isHidden whether a path may exist although the agent's sandbox does not show it
+     * @param lastWalDirectory stores the last known WAL directory, the only way to locate the data of a stopped etcd
+     *     that is started by a wrapper
+     * @param isHidden tests whether the agent's sandbox may be hiding a path
      */
     DataCheck(AtomicFile lastWalDirectory, Predicate<Path> isHidden) {
         this.lastWalDirectory = lastWalDirectory;
         this.isHidden = isHidden;
     }
 
-    /** @param joining whether the agent has told etcd to join a cluster at its next start */
+    /**
+     * Checks the data.
+     *
+     * @param joining whether the agent has configured etcd to join a cluster at its next start
+     */
     List<PreflightFinding> check(NextStart nextStart, ClusterView cluster, boolean joining) {
         try {
             return inspect(nextStart, cluster, joining);
         } catch (IOException e) {
-            // etcd, as the same user, exits at this error too. A recovery must remain possible.
+            // etcd runs as the same user and would exit with the same error. This must not block a recovery.
             return List.of(new PreflightFinding(
                     Kind.NO_DATABASE,
                     "Cannot read etcd's data: " + e + ".",
-                    "Check the disk, and the owner of the data directory"));
+                    "Check the disk and the owner of the data directory"));
         }
     }
 
@@ -93,17 +101,16 @@ final class DataCheck {
                     Kind.WRONG_DATA,
                     "etcd would start with the data in " + configured + ", but its current data is in " + running.get()
                             + ".",
-                    moveAdvice()));
+                    MOVED_DATA_REMEDY));
         }
         List<PreflightFinding> findings = new ArrayList<>(checkOwner(configured, nextStart, cluster));
         Path databaseFile = databaseFile(nextStart.settings());
         if (Files.notExists(databaseFile) && !joining) {
-            // With a separate WAL directory, this is a data directory that was lost or not mounted.
+            // With a separate WAL directory, this means that the data directory is lost or not mounted.
             findings.add(new PreflightFinding(
                     nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
-                    "The backend file " + databaseFile + " does not exist.",
-                    "If its disk is not mounted or data-dir is wrong, correct that. "
-                            + replaceAdvice(nextStart, cluster)));
+                    "The database file " + databaseFile + " does not exist.",
+                    CHECK_PATH_REMEDY + ". " + replaceAdvice(nextStart, cluster)));
         }
         return findings;
     }
@@ -112,13 +119,13 @@ final class DataCheck {
             NextStart nextStart, ClusterView cluster, Path expected, boolean joining) throws IOException {
         Optional<Path> lastKnown = lastWalDirectory.read().map(String::strip).map(Path::of);
         if (hasWal(expected)) {
-            if (!lastKnown.equals(Optional.of(expected))) {
+            if (!expected.equals(lastKnown.orElse(null))) {
                 save(expected);
             }
             return List.of();
         }
         if (lastKnown.isEmpty()) {
-            return nextStart.errors().isEmpty() ? List.of(notChecked("its location is not known")) : List.of();
+            return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
         }
         return joining || hasWal(lastKnown.get())
                 ? List.of()
@@ -127,7 +134,7 @@ final class DataCheck {
 
     private void save(Path directory) {
         try {
-            // Root, in a check by hand, would leave a file that the agent cannot read.
+            // A manual check as root would leave a file that the agent cannot read.
             if (Files.getOwner(lastWalDirectory.path().resolveSibling("."))
                     .getName()
                     .equals(System.getProperty("user.name"))) {
@@ -146,7 +153,7 @@ final class DataCheck {
         }
     }
 
-    /** Whether an operator has added this node to the cluster by hand, and told etcd to join. */
+    /** Returns whether an operator has added this node to the cluster manually and configured etcd to join. */
     private static boolean isAddedManually(EtcdSettings settings, ClusterView cluster) {
         List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
         return settings.get("initial-cluster-state").orElseThrow().value().equals("existing")
@@ -163,40 +170,39 @@ final class DataCheck {
     private static PreflightFinding noData(
             NextStart nextStart, ClusterView cluster, Path directory, Optional<Path> running) throws IOException {
         String message = "There is no data in " + directory
-                + ", so etcd would start empty, and could found an empty cluster with the old cluster ID.";
+                + ", so etcd could bootstrap an empty cluster with the old cluster ID.";
         if (running.isPresent() && hasWal(running.get())) {
             return new PreflightFinding(
-                    Kind.WRONG_DATA, message + " Its data is in " + running.get() + ".", moveAdvice());
+                    Kind.WRONG_DATA, message + " Its data is in " + running.get() + ".", MOVED_DATA_REMEDY);
         }
         return new PreflightFinding(
                 Kind.NO_DATA,
                 message,
-                "If its disk is not mounted or data-dir is wrong, correct that"
+                CHECK_PATH_REMEDY
                         + (nextStart.isComplete()
                                 ? ""
                                 : " (if the data was moved: systemctl start " + nextStart.unit() + ")")
                         + ". " + replaceAdvice(nextStart, cluster));
     }
 
-    /** A running etcd keeps its deleted files open, and serves until it is stopped. */
+    /** Suggests how to replace lost data. A running etcd keeps deleted files open and serves them until it stops. */
     private static String replaceAdvice(NextStart nextStart, ClusterView cluster) {
         if (cluster.members().isEmpty()) {
-            return "If the cluster's data is lost, run: etcd-agentctl rebuild --backup FILE. Only to create a cluster that never existed: systemctl start "
+            return "If the cluster's data is lost, run etcd-agentctl rebuild --backup FILE. Only to create a new cluster: systemctl start "
                     + nextStart.unit();
         }
         if (nextStart.running().isPresent() && cluster.members().get().voters().size() == 1) {
-            return "If its files were deleted, the running etcd has the only copy. Do not stop it before you have run: etcd-agentctl backup now. Then run: etcd-agentctl rebuild --backup FILE";
+            return "If the files were deleted, the running etcd has the only copy, so do not stop it yet. First run etcd-agentctl backup now, then: etcd-agentctl rebuild --backup FILE";
         }
         String stop = nextStart.running().isPresent() ? "etcd-agentctl stop && " : "";
         return "If this member's data is lost, run: "
                 + (cluster.isListStale() ? "etcd-agentctl diagnose" : stop + "etcd-agentctl recover");
     }
 
-    private static String moveAdvice() {
-        return "Set data-dir and wal-dir back. To move the data instead, run etcd-agentctl stop, move it, and run etcd-agentctl start";
-    }
-
-    /** Data of another cluster would serve clients at this member's address; that of another member would vote twice. */
+    /**
+     * With another cluster's data, etcd would serve the wrong data to clients. With another member's data, it would
+     * vote twice.
+     */
     private static List<PreflightFinding> checkOwner(Path directory, NextStart nextStart, ClusterView cluster)
             throws IOException {
         Optional<WalRecord.Metadata> metadata = metadata(directory);
@@ -211,24 +217,23 @@ final class DataCheck {
                     Kind.WRONG_DATA,
                     "The data in " + directory + " belongs to cluster " + clusterId.hex()
                             + ", but this node belongs to cluster " + expected.hex() + ".",
-                    "Put this member's data back. If every member was restored from one snapshot, run on each: systemctl start --no-block "
+                    "Restore this member's data. If all members were restored from the same snapshot, run on each host: systemctl start --no-block "
                             + nextStart.unit() + ". " + replaceAdvice(nextStart, cluster)));
         }
         List<URI> urls =
                 nextStart.settings().urls("initial-advertise-peer-urls").value();
-        boolean ownedByOtherMember = cluster.find(memberId)
-                        .filter(owner -> owner.peerUrls().stream().noneMatch(urls::contains))
-                        .isPresent()
-                && cluster.localId().filter(local -> !local.equals(memberId)).isPresent();
-        return ownedByOtherMember
+        Member owner = cluster.find(memberId).orElse(null);
+        boolean ownerIsRemote = owner != null && owner.peerUrls().stream().noneMatch(urls::contains);
+        boolean localIdDiffers = !cluster.localId().orElse(memberId).equals(memberId);
+        return ownerIsRemote && localIdDiffers
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
                         "The data in " + directory + " belongs to another member, " + cluster.label(memberId) + ".",
-                        "Put this member's data back. " + replaceAdvice(nextStart, cluster)))
+                        "Restore this member's data. " + replaceAdvice(nextStart, cluster)))
                 : List.of();
     }
 
-    /** Empty if the log is corrupt, in which case etcd exits without harm. */
+    /** Returns empty if the WAL is corrupt, in which case etcd exits harmlessly. */
     private static Optional<WalRecord.Metadata> metadata(Path directory) throws IOException {
         try (WalReader reader = WalReader.open(directory, NO_LOCKS)) {
             for (int i = 0; i < MAX_HEADER_RECORDS; i++) {
@@ -243,8 +248,9 @@ final class DataCheck {
     }
 
     /**
-     * The cluster version in the member's backend. It cannot rise while this member is down or runs an older version, so
-     * it is exact without a quorum too. Empty if the file is missing or corrupt.
+     * Returns the cluster version from the database file, or empty if the file is missing or corrupt. The cluster
+     * version cannot increase while this member is down or runs an older version, so the value is accurate even without
+     * a quorum.
      */
     static Optional<EtcdVersion> storedClusterVersion(EtcdSettings settings) {
         try {
@@ -252,7 +258,7 @@ final class DataCheck {
                     .value()
                     .flatMap(EtcdVersion::parse);
         } catch (IOException | CorruptionException e) {
-            log.debug("Cannot read the cluster version from the backend: {}", e.toString());
+            log.debug("Cannot read the cluster version from the database file: {}", e.toString());
             return Optional.empty();
         }
     }
@@ -265,6 +271,6 @@ final class DataCheck {
         return new PreflightFinding(
                 Kind.NOT_CHECKED,
                 "etcd's data was not checked: " + reason + ".",
-                "Make sure that it is in place before etcd starts");
+                "Make sure that the data is in place before etcd starts");
     }
 }

@@ -29,12 +29,12 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Asks the installed etcd about its next start, so that the agent need not know the rules of any version.
+ * Validates the settings with the installed etcd binary, so that the agent needs no version-specific rules.
  *
- * <p>etcd has no option that only validates. So it is run with the unit's settings, but with a data directory that
- * cannot be created and with port 0 in every listen URL. It parses and validates the settings, loads the peer
- * certificate, binds its addresses, and then fails at the data directory (embed.StartEtcd). Any other ending is a
- * rejection. Invariant: this run never sees the member's data, ports or log file. Not thread-safe.
+ * <p>etcd has no validate-only mode. It is therefore run with the unit's settings, except for an uncreatable data
+ * directory and port 0 in every listen URL. It validates the settings, loads the peer certificate, binds its addresses
+ * and then fails on the data directory (embed.StartEtcd). Any other result is a rejection. Invariant: the validation
+ * process never accesses the member's data, ports or log file. Not thread-safe.
  */
 final class EtcdValidator {
 
@@ -53,7 +53,7 @@ final class EtcdValidator {
             Pattern.compile("\"(?!level|ts|caller|logger|stacktrace)[\\w-]+\":\"((?:[^\"\\\\]++|\\\\.)*+)\"");
     private static final Pattern LOG_PREFIX = Pattern.compile("^[\\d-]+ [\\d:.]+ [A-Z] \\| \\S+ ");
 
-    /** Settings that would make this run look up its peers, use the member's files, or log in another format. */
+    /** Settings that would make the validation look up peers, use the member's files or change the log format. */
     private static final Set<String> REMOVED_SETTINGS =
             Set.of("discovery-srv", "discovery-srv-name", "enable-log-rotation", "log-format", "log-output", "wal-dir");
 
@@ -61,7 +61,7 @@ final class EtcdValidator {
     private final ResultCache<List<PreflightFinding>> validationCache =
             new ResultCache<>(findings -> findings.stream().noneMatch(PreflightFinding::blocksRestart));
 
-    /** The version of the program; empty if it reports none. */
+    /** Returns the version of the binary, or empty if it reports none. */
     Optional<EtcdVersion> version(NextStart nextStart, Path program) throws IOException {
         return versionCache.get(ResultCache.fingerprint(program), () -> {
             Matcher matcher = VERSION.matcher(
@@ -71,10 +71,10 @@ final class EtcdValidator {
     }
 
     /**
-     * Finds the settings that etcd rejects or ignores.
+     * Returns findings for the settings that etcd rejects or ignores.
      *
-     * @param files the files that the settings name; a change to one of them makes etcd validate again
-     * @throws IOException if the program did not end in time, or could not be run
+     * @param files the files that the settings refer to; a change to any of them invalidates the cached result
+     * @throws IOException if etcd times out or cannot be run
      */
     List<PreflightFinding> validate(NextStart nextStart, Path program, List<Path> files) throws IOException {
         Object input = List.of(
@@ -97,32 +97,36 @@ final class EtcdValidator {
         List<PreflightFinding> findings = new ArrayList<>(parseRejection(nextStart, result));
         List<String> unknown = parseUnrecognized(result).stream()
                 .flatMap(name -> nextStart.command().variable(name).stream())
-                // Units also use such variables to build the command line.
+                // Units also use unrecognized variables to build the command line.
                 .filter(variable ->
                         !String.join(" ", nextStart.command().argv()).contains(" " + variable.value()))
                 .filter(variable -> !nextStart.command().flags().containsValue(variable.value()))
                 .map(SourcedValue::source)
                 .toList();
         if (!unknown.isEmpty()) {
-            findings.add(new PreflightFinding(
-                    Kind.IGNORED_SETTINGS,
-                    "This version of etcd does not know, and ignores: " + String.join(", ", unknown) + ".",
-                    "Remove them, or correct their names (see: etcd --help)"));
+            findings.add(ignoredSettings(String.join(", ", unknown)));
         }
         return findings;
+    }
+
+    private static PreflightFinding ignoredSettings(String names) {
+        return new PreflightFinding(
+                Kind.IGNORED_SETTINGS,
+                "This etcd version ignores unrecognized settings: " + names + ".",
+                "Remove them or correct their names (see etcd --help)");
     }
 
     private static List<PreflightFinding> validateFile(NextStart nextStart, Path program, ConfigFile file)
             throws IOException {
         boolean switchesUser = !nextStart.launcher().isEmpty();
-        // etcd's user can influence which file this is, and must not get a copy of one that only root may read.
+        // etcd's user can influence the path, and must not obtain a copy of a file that only root can read.
         if (switchesUser
                 && !run(nextStart, Path.of("/bin/cat"), List.of(file.path().toString()), Map.of())
                         .stdout()
                         .equals(file.text())) {
             return List.of(new PreflightFinding(
                     Kind.SETTINGS_REJECTED,
-                    "etcd's user may not read " + file.path() + ".",
+                    "etcd's user cannot read " + file.path() + ".",
                     "Correct its owner or mode"));
         }
         Map<String, String> overrides = overrides(nextStart.settings());
@@ -137,12 +141,12 @@ final class EtcdValidator {
         try {
             copy = writeTemporary(file.rewrite(replaced, added), switchesUser ? "rw-r--r--" : "rw-------");
         } catch (IOException e) {
-            // A full disk is a common reason for a restart, and must not prevent it.
+            // A full disk is a common reason for a restart and must not block it.
             return List.of(new PreflightFinding(
                     Kind.NOT_CHECKED,
-                    "etcd was not asked to validate " + file.path() + ": cannot write a temporary copy ("
-                            + e.getMessage() + ").",
-                    "Free some space in /tmp"));
+                    "Skipped the validation of " + file.path() + ": cannot write a temporary copy (" + e.getMessage()
+                            + ").",
+                    "Free space in /tmp"));
         }
         List<PreflightFinding> findings = new ArrayList<>();
         try {
@@ -158,11 +162,7 @@ final class EtcdValidator {
         }
         List<String> unknown = findUnknownKeys(nextStart, program, file);
         if (!unknown.isEmpty()) {
-            findings.add(new PreflightFinding(
-                    Kind.IGNORED_SETTINGS,
-                    "This version of etcd does not know, and ignores: " + String.join(", ", unknown) + " in "
-                            + file.path() + ".",
-                    "Remove them, or correct their names (see: etcd --help)"));
+            findings.add(ignoredSettings(String.join(", ", unknown) + " in " + file.path()));
         }
         return findings;
     }
@@ -179,7 +179,7 @@ final class EtcdValidator {
         }
     }
 
-    /** etcd says nothing about unknown keys, but it names unknown variables. So it gets the keys as variables. */
+    /** etcd reports unknown variables but not unknown config keys, so the keys are passed as variables. */
     private static List<String> findUnknownKeys(NextStart nextStart, Path program, ConfigFile file) throws IOException {
         Map<String, String> variables = new HashMap<>();
         file.settings().forEach((key, value) -> {
@@ -187,13 +187,13 @@ final class EtcdValidator {
                 variables.put(EtcdSettings.variable(key), value);
             }
         });
-        // Ends etcd as soon as it has read the variables.
+        // Makes etcd exit right after it has parsed the variables.
         variables.put("ETCD_SNAPSHOT_COUNT", "invalid");
         variables.put("ETCD_DATA_DIR", "/dev/null/none");
         variables.remove("ETCD_CONFIG_FILE");
         variables.remove("ETCD_LOG_OUTPUTS");
         Set<String> unrecognized = parseUnrecognized(run(nextStart, program, List.of(), variables));
-        // ETCD_DATA_DIR is also what data_dir would become.
+        // Keys with underscores are always unknown, although data_dir would map to the valid ETCD_DATA_DIR.
         return file.topLevelKeys().stream()
                 .filter(key -> key.contains("_") || unrecognized.contains(EtcdSettings.variable(key)))
                 .toList();
@@ -207,18 +207,18 @@ final class EtcdValidator {
                 .collect(Collectors.toCollection(TreeSet::new));
     }
 
-    /** The settings that keep this run away from the member, by the names of their flags. */
+    /** Returns the settings that isolate the validation from the member, by flag name. */
     private static Map<String, String> overrides(EtcdSettings settings) {
         Map<String, String> overrides = new TreeMap<>();
         overrides.put("data-dir", UNCREATABLE_DIRECTORY);
         overrides.put("listen-peer-urls", rewritePorts(settings, "listen-peer-urls", "0"));
         overrides.put("listen-client-urls", rewritePorts(settings, "listen-client-urls", "0"));
         if (!settings.isSet("listen-client-urls") && !settings.isSet("advertise-client-urls")) {
-            // etcd requires the second as soon as the first is set.
+            // etcd requires advertise-client-urls if listen-client-urls is set.
             overrides.put("advertise-client-urls", "http://localhost:2379");
         }
         if (settings.isSet("listen-client-http-urls")) {
-            // etcd compares these with the other client URLs as text, and rejects a duplicate.
+            // etcd compares these with the other client URLs as strings and rejects duplicates.
             overrides.put("listen-client-http-urls", rewritePorts(settings, "listen-client-http-urls", "00"));
         }
         if (settings.isSet("log-outputs")) {
@@ -230,7 +230,10 @@ final class EtcdValidator {
         return overrides;
     }
 
-    /** A malformed URL stays, for etcd to reject. A Unix socket is replaced, because etcd would delete the member's. */
+    /**
+     * Keeps malformed URLs so that etcd rejects them. Replaces Unix sockets, because etcd would delete the member's
+     * socket.
+     */
     private static String rewritePorts(EtcdSettings settings, String name, String port) {
         String urls = settings.isSet(name) ? settings.get(name).orElseThrow().value() : "http://127.0.0.1:0";
         return Stream.of(urls.split(",", -1))
@@ -246,7 +249,7 @@ final class EtcdValidator {
                 .collect(Collectors.joining(","));
     }
 
-    /** Only etcd's own variables: the others, such as LD_PRELOAD, could make this run do anything. */
+    /** Returns only the ETCD_* variables. Others, such as LD_PRELOAD, could run arbitrary code. */
     private static Map<String, String> variables(EtcdCommand command) {
         return command.environment().entrySet().stream()
                 .filter(entry -> entry.getKey().startsWith("ETCD_"))
@@ -254,7 +257,10 @@ final class EtcdValidator {
                         Map.Entry::getKey, entry -> entry.getValue().value()));
     }
 
-    /** Overrides each setting where the unit sets it, so that etcd still rejects a flag beside its variable. */
+    /**
+     * Overrides each setting in the form that the unit uses, so that etcd still rejects a flag that conflicts with its
+     * variable.
+     */
     private static Command.Result runWithOverrides(
             NextStart nextStart, Path program, Map<String, String> overrides, Map<String, String> unitVariables)
             throws IOException {
@@ -308,18 +314,17 @@ final class EtcdValidator {
         }
         String quoted = reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH))
                 .replaceAll("\\p{C}", "?");
+        String location = nextStart
+                .configFile()
+                .map(file -> file.path().toString())
+                .orElse("the unit or its environment file: systemctl cat " + nextStart.unit());
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
-                "etcd rejects its settings: " + quoted.replaceFirst("\\.$", "") + ".",
-                "Correct them in "
-                        + nextStart
-                                .configFile()
-                                .map(file -> file.path().toString())
-                                .orElse("the unit or its environment file (see: systemctl cat " + nextStart.unit()
-                                        + ")")));
+                "etcd rejects its settings: " + quoted + (quoted.endsWith(".") ? "" : "."),
+                "Correct them in " + location));
     }
 
-    /** The cause is in the last line, unless the usage or a stack trace follows it. */
+    /** The reason is the last line, unless the usage text or a stack trace follows it. */
     private static Optional<String> findReason(List<String> lines) {
         int usage = lines.indexOf("Usage:");
         return lines.stream()
@@ -335,7 +340,7 @@ final class EtcdValidator {
                 .results()
                 .map(field -> field.group(1).replace("\\\"", "\""))
                 .collect(Collectors.joining(": "));
-        // etcd logs every failure to start under this message.
+        // etcd logs every startup failure as "discovery failed".
         return fields.isEmpty()
                 ? LOG_PREFIX.matcher(line).replaceFirst("")
                 : fields.replaceFirst("^discovery failed: ", "");

@@ -32,30 +32,30 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** The preflight on a real host. Thread-safe. */
+/** The preflight for an etcd that runs on this host. Thread-safe. */
 public final class HostPreflight implements Preflight {
 
-    /** What only etcd's unit sees (LoadCredential=). */
+    /** Visible only to the unit that loads the credentials (LoadCredential=). */
     private static final Path CREDENTIALS = Path.of("/run/credentials");
 
-    /** What etcd-agent.service does not show the agent (ProtectHome=, PrivateTmp=). */
+    /** The directories that etcd-agent.service hides from the agent (ProtectHome=, PrivateTmp=). */
     public static final List<Path> SANDBOXED = Stream.of("/home", "/root", "/run/user", "/tmp", "/var/tmp")
             .map(Path::of)
             .toList();
 
-    /** Where systemd looks for a program without a directory (systemd.service(5)). */
+    /** systemd's search path for a program without a directory (systemd.service(5)). */
     private static final List<Path> SEARCH_PATH = Stream.of(
                     "/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
             .map(Path::of)
             .toList();
 
-    /** The flag or the variable in a wrapper, outside of a comment. */
+    /** Matches the flag or the variable in a wrapper script, outside comments. */
     private static final Pattern FORCE_NEW_CLUSTER = Pattern.compile(
             "(?im)^[^#\\n]*(?:-force-new-cluster(?:=[\"']?(?:true|1|t))?|ETCD_FORCE_NEW_CLUSTER=[\"']?(?:true|1|t))(?![\\w=-])");
 
     private static final int MAX_SCRIPT_BYTES = 64 << 10;
 
-    /** Reads the unit. */
+    /** Reads the unit's current definition. */
     public interface NextStartReader {
         NextStart read() throws UnitException;
     }
@@ -69,11 +69,11 @@ public final class HostPreflight implements Preflight {
     private final DataCheck dataCheck;
 
     /**
-     * Reads nothing yet.
+     * Creates the preflight without performing any I/O.
      *
-     * @param joinFile the file of the {@link JoinSettings}
-     * @param agentCa the CAs with which the agent verifies its member
-     * @param sandboxed the directories in which a file may exist although this process does not find it
+     * @param joinFile the file that contains the {@link JoinSettings}
+     * @param agentCa the CA file that the agent verifies its member with
+     * @param sandboxed the directories whose contents may be hidden from this process
      */
     public HostPreflight(
             NextStartReader reader,
@@ -108,12 +108,14 @@ public final class HostPreflight implements Preflight {
             findings.add(new PreflightFinding(
                     Kind.CHECK_FAILED,
                     "Cannot check etcd's next start: " + e.getMessage() + ".",
-                    "Try again; if it fails again, run: etcd-agent --check-config"));
+                    "Retry. If the error persists, run: etcd-agent --check-config"));
         }
         return new PreflightReport(findings);
     }
 
-    /** Once the first directory below a sandboxed one is visible, whatever is missing in it is really missing. */
+    /**
+     * If the first directory below a sandboxed root is visible, files that are missing inside it are really missing.
+     */
     private boolean isHidden(Path path) {
         return path.startsWith(CREDENTIALS)
                 ? !Files.exists(path)
@@ -128,10 +130,10 @@ public final class HostPreflight implements Preflight {
             findings.add(new PreflightFinding(
                     Kind.RELOAD_NEEDED,
                     "The files of " + nextStart.unit()
-                            + " have changed since systemd read them, so its next start cannot be checked.",
+                            + " have changed since systemd loaded them, so its next start cannot be checked.",
                     "Run: systemctl daemon-reload"));
         }
-        // In a wrapper, the config file may be a path inside a container.
+        // With a wrapper, the config file path may refer to a container's file system.
         boolean definite = nextStart.command().isEtcd()
                 && nextStart.command().argv().stream().noneMatch(this::isHiddenFileArgument);
         for (ConfigProblem error : nextStart.errors()) {
@@ -140,8 +142,8 @@ public final class HostPreflight implements Preflight {
                             ? new PreflightFinding(
                                     Kind.SETTINGS_REJECTED,
                                     error.message() + ".",
-                                    "Correct the file, or the setting that names it (see: systemctl cat "
-                                            + nextStart.unit() + ")")
+                                    "Correct the file or the setting that refers to it: systemctl cat "
+                                            + nextStart.unit())
                             : notChecked(error.message()));
         }
         nextStart.unreadable().forEach(problem -> findings.add(notChecked(problem.message())));
@@ -159,12 +161,12 @@ public final class HostPreflight implements Preflight {
     private static PreflightFinding notChecked(String reason) {
         return new PreflightFinding(
                 Kind.NOT_CHECKED,
-                "etcd was not asked to validate its settings: " + reason + ".",
-                "Check changes to them by hand");
+                "Skipped the validation of etcd's settings: " + reason + ".",
+                "Review changes to the settings manually");
     }
 
     private static List<PreflightFinding> checkForceNewCluster(NextStart nextStart) throws IOException {
-        String effect = ", so this member would drop all others from the cluster at its next start.";
+        String effect = ", so the next start would remove all other members from the cluster.";
         String remedy = "Remove that setting";
         if (nextStart.settings().isEnabled("force-new-cluster")) {
             return List.of(new PreflightFinding(
@@ -179,14 +181,14 @@ public final class HostPreflight implements Preflight {
                     nextStart.command().program() + " in " + nextStart.unit() + " sets force-new-cluster" + effect,
                     remedy));
         }
-        if (!nextStart.isComplete()
-                && nextStart
-                        .running()
-                        .filter(settings -> settings.isEnabled("force-new-cluster"))
-                        .isPresent()) {
+        boolean runningWithFlag = nextStart
+                .running()
+                .map(settings -> settings.isEnabled("force-new-cluster"))
+                .orElse(false);
+        if (!nextStart.isComplete() && runningWithFlag) {
             return List.of(new PreflightFinding(
                     Kind.FORCE_NEW_CLUSTER,
-                    "etcd is running with force-new-cluster, and the agent cannot see that it was removed" + effect,
+                    "etcd is running with force-new-cluster, which may still be set" + effect,
                     remedy + ", then run etcd-agentctl stop and etcd-agentctl start"));
         }
         return List.of();
@@ -202,19 +204,19 @@ public final class HostPreflight implements Preflight {
         }
     }
 
-    /** The old members could regain their quorum beside the cluster that has replaced theirs. */
+    /** The old members could regain a quorum alongside the cluster that replaced theirs. */
     private static List<PreflightFinding> checkNotRebuilt(NextStart nextStart, ClusterView cluster) {
         return OtherClusters.successor(cluster).stream()
                 .map(successor -> new PreflightFinding(
                         Kind.WRONG_DATA,
                         "This member's cluster has no quorum, and " + successor.describe()
-                                + " has taken its place, so a start could result in two clusters.",
-                        "To go back to the old cluster, first stop etcd on the hosts of the new one. To join the new one: "
+                                + " has replaced it, so a start could result in two clusters.",
+                        "To return to the old cluster, first stop etcd on the hosts of the new one. To join the new one: "
                                 + OtherClusters.joinCommand(nextStart.unit())))
                 .toList();
     }
 
-    /** The other members reach this one only at the URLs on the member list. */
+    /** Peers connect to a member only through the URLs in the member list. */
     private static List<PreflightFinding> checkPeerUrls(NextStart nextStart, ClusterView cluster) {
         Optional<Member> member = cluster.localMember();
         if (member.isEmpty()) {
@@ -229,10 +231,10 @@ public final class HostPreflight implements Preflight {
                     Kind.PEER_URL_MISMATCH,
                     "The member list has " + joinUrls(listed) + " for this member, but " + advertised.source() + " is "
                             + joinUrls(advertised.value()) + ".",
-                    "Set it back. If the address has changed, update the list: etcdctl member update "
+                    "Revert the setting. If the address has changed, update the member: etcdctl member update "
                             + member.get().id().hex() + " --peer-urls=" + joinUrls(advertised.value())));
         }
-        // Only a change counts, because address translation or a proxy may be in between.
+        // Only a change is reported, because NAT or a proxy may explain a constant difference.
         if (nextStart.running().isPresent()
                 && listensOn(nextStart.running().get(), listed)
                 && !listensOn(nextStart.settings(), listed)) {
@@ -240,7 +242,7 @@ public final class HostPreflight implements Preflight {
                     Kind.PEER_URL_MISMATCH,
                     "etcd would no longer listen on its peer URL " + joinUrls(listed) + " ("
                             + nextStart.settings().urls("listen-peer-urls").source() + ").",
-                    "Set it back"));
+                    "Revert the setting"));
         }
         return List.of();
     }
@@ -259,7 +261,7 @@ public final class HostPreflight implements Preflight {
         return urls.stream().map(URI::toString).collect(Collectors.joining(","));
     }
 
-    /** With a config file etcd ignores flags and variables (etcdmain/config.go). */
+    /** etcd ignores flags and variables if it has a config file (etcdmain/config.go). */
     private static List<PreflightFinding> checkIgnored(NextStart nextStart) {
         if (nextStart.configFile().isEmpty()) {
             return List.of();
@@ -280,7 +282,7 @@ public final class HostPreflight implements Preflight {
         if (!ignored.isEmpty()) {
             findings.add(new PreflightFinding(
                     Kind.IGNORED_SETTINGS,
-                    "Because of its config file, etcd ignores " + String.join(", ", ignored) + ".",
+                    "etcd uses a config file and therefore ignores " + String.join(", ", ignored) + ".",
                     "Move them into " + file.path() + ", or remove them"));
         }
         if (!file.misplaced().isEmpty()) {
@@ -288,7 +290,7 @@ public final class HostPreflight implements Preflight {
                     new PreflightFinding(
                             Kind.IGNORED_SETTINGS,
                             "etcd ignores " + String.join(", ", file.misplaced()) + " in " + file.path() + ".",
-                            "TLS settings belong under client-transport-security or peer-transport-security, and are named cert-file, key-file and trusted-ca-file in both"));
+                            "Move TLS settings under client-transport-security or peer-transport-security. In both sections, the keys are cert-file, key-file and trusted-ca-file"));
         }
         return findings;
     }
@@ -310,7 +312,7 @@ public final class HostPreflight implements Preflight {
             return List.of(new PreflightFinding(
                     Kind.SETTINGS_REJECTED,
                     "The program " + program + " does not exist or is not executable.",
-                    "Install etcd there"));
+                    "Install etcd at that path"));
         }
         List<PreflightFinding> findings = new ArrayList<>();
         validator
@@ -332,14 +334,18 @@ public final class HostPreflight implements Preflight {
         try {
             findings.addAll(validator.validate(nextStart, program, files));
         } catch (IOException e) {
-            // Whatever etcd would have said, it could not forbid a start.
+            // A rejection could only block a restart, so a failed validation must not block a start either.
             findings.add(new PreflightFinding(
-                    Kind.NOT_VALIDATED, "etcd did not validate its settings: " + e.getMessage() + ".", "Try again"));
+                    Kind.NOT_VALIDATED,
+                    "Cannot validate etcd's settings: " + e.getMessage() + ".",
+                    "Retry the command"));
         }
         return findings;
     }
 
-    /** Then the version in this member's data does not matter: the disk may be from before several upgrades. */
+    /**
+     * If all members run this minor version, the stored version is irrelevant: the disk may predate several upgrades.
+     */
     private static boolean allMembersRunMinorVersion(EtcdVersion version, ClusterView cluster) {
         Set<Optional<Integer>> minors = cluster.statuses()
                 .map(status -> EtcdVersion.parse(status.version()).map(EtcdVersion::minor))
@@ -347,17 +353,17 @@ public final class HostPreflight implements Preflight {
         return minors.equals(Set.of(Optional.of(version.minor())));
     }
 
-    /** A member without data has to match the oldest running member. */
+    /** Returns the stored cluster version or, for a member without data, the oldest running version. */
     private static Optional<EtcdVersion> clusterVersion(NextStart nextStart, ClusterView cluster) {
         return DataCheck.storedClusterVersion(nextStart.settings())
-                // A new cluster says 3.0 until its members have agreed.
+                // A new cluster reports 3.0 until its members have agreed on a version.
                 .filter(stored -> stored.minor() > 0)
                 .or(() -> cluster.statuses()
                         .flatMap(status -> EtcdVersion.parse(status.version()).stream())
                         .min(Comparator.naturalOrder()));
     }
 
-    /** etcd itself does not refuse a jump over a minor version; the older members panic on what the new one sends. */
+    /** etcd does not refuse to skip a minor version, and the older members then panic on messages from the new one. */
     static Optional<PreflightFinding> checkVersion(Path program, EtcdVersion version, EtcdVersion cluster) {
         int minorsAhead = version.minor() - cluster.minor();
         if (version.major() == cluster.major() && (minorsAhead == 0 || minorsAhead == 1)) {
@@ -368,7 +374,7 @@ public final class HostPreflight implements Preflight {
                 Kind.VERSION_SKEW,
                 program + " is etcd " + version + ", but the cluster version is " + current
                         + (minorsAhead < 0
-                                ? ", which an older etcd cannot run."
+                                ? ", which an older etcd cannot join."
                                 : ", and skipping a minor version can crash the other members."),
                 "Install etcd " + current + " or " + cluster.major() + "." + (cluster.minor() + 1) + " as " + program));
     }

@@ -2,13 +2,13 @@ package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 
-/** Checks etcd's next start. Reads the unit and its files anew at each call, and changes nothing of etcd's. */
+/** Checks etcd's next start. Each call rereads the unit and its files and modifies none of them. */
 public interface Preflight {
 
     /**
-     * Checks the next start now.
+     * Runs the check.
      *
-     * @param cluster the latest view of the cluster; it may be stale or empty, because a start must not need a quorum
+     * @param cluster the latest view of the cluster; may be stale or empty, because a start must not require a quorum
      */
     PreflightReport check(ClusterView cluster);
 }

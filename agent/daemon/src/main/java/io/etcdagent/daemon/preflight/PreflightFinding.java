@@ -1,28 +1,27 @@
 package io.etcdagent.daemon.preflight;
 
 /**
- * One problem with etcd's next start.
+ * A problem with etcd's next start.
  *
- * @param message what is wrong and what would follow, as a sentence
- * @param remedy what to do about it, without a final period
+ * @param message a sentence that states the problem and its consequence
+ * @param remedy how to fix it; has no final period because it may end with a command
  */
 public record PreflightFinding(Kind kind, String message, String remedy) {
 
-    /** What a finding means for the agent, worst first. */
+    /** The effect of a finding on the agent, most severe first. */
     public enum Severity {
-        /** The start would damage the cluster or the data. etcd is neither stopped nor started. */
+        /** The start would damage the cluster or the data. Blocks starts and restarts. */
         HARMFUL,
-        /** The check itself failed. etcd is neither stopped nor started until it succeeds. */
+        /** The check itself failed. Blocks starts and restarts. */
         UNKNOWN,
-        /** The member would not come back. etcd is not stopped, but trying to start it does no harm. */
+        /** The start would fail harmlessly. Blocks restarts only. */
         FATAL,
         /** etcd would start, but not as the operator intends. */
         WARNING,
-        /** Part of the check is impossible on this host. */
+        /** Part of the check is not possible on this host. */
         NOTE
     }
 
-    /** What the finding is about. */
     public enum Kind {
         FORCE_NEW_CLUSTER(Severity.HARMFUL),
         VERSION_SKEW(Severity.HARMFUL),

@@ -11,10 +11,11 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Keeps a recent preflight for {@code health} and the metrics, so that a bad next start is found before a crash or a
- * reboot makes it. It checks on its own thread, because health must be reported even if etcd's disk hangs.
+ * Runs the preflight periodically for the health report and the metrics, so that problems are found before a crash or a
+ * reboot triggers the next start. Uses its own thread because health must be reported even if etcd's disk hangs.
  */
 public final class PreflightMonitor implements AutoCloseable {
 
@@ -24,15 +25,16 @@ public final class PreflightMonitor implements AutoCloseable {
     /** At boot, etcd's disk may be mounted after this agent has started. */
     private static final Duration INITIAL_DELAY = Duration.ofSeconds(30);
 
-    /** A critical finding degrades the node, which must end soon after the repair. */
+    /** A warning must clear soon after it has been fixed. */
+    private static final Duration WARNING_CHECK_INTERVAL = Duration.ofSeconds(30);
+    /** A critical finding degrades the node, so it must clear promptly. */
     private static final Duration CRITICAL_CHECK_INTERVAL = Duration.ofSeconds(2);
 
     private final Supplier<PreflightReport> preflight;
     private final Supplier<ClusterView> cluster;
     private final Loop loop;
-    private final AtomicReference<Optional<CompletableFuture<Void>>> pendingRefresh =
-            new AtomicReference<>(Optional.empty());
-    private volatile Optional<CheckView> latest = Optional.empty();
+    private final AtomicReference<@Nullable CompletableFuture<Void>> pendingRefresh = new AtomicReference<>();
+    private volatile @Nullable CheckView latest;
     private boolean firstPoll = true;
 
     public PreflightMonitor(Supplier<PreflightReport> preflight, Supplier<ClusterView> cluster, Time time) {
@@ -46,40 +48,40 @@ public final class PreflightMonitor implements AutoCloseable {
     }
 
     private Duration poll() {
-        Optional<CompletableFuture<Void>> request = pendingRefresh.getAndSet(Optional.empty());
-        boolean skip = firstPoll && request.isEmpty();
+        CompletableFuture<Void> request = pendingRefresh.getAndSet(null);
+        boolean skip = firstPoll && request == null;
         firstPoll = false;
         if (skip) {
             return INITIAL_DELAY;
         }
         CheckView view = toView(preflight.get(), cluster.get());
-        latest = Optional.of(view);
-        request.ifPresent(future -> future.complete(null));
-        // A warning must not outlast its repair by minutes.
+        latest = view;
+        if (request != null) {
+            request.complete(null);
+        }
         return switch (view.state()) {
             case OK -> CHECK_INTERVAL;
             case CRITICAL -> CRITICAL_CHECK_INTERVAL;
-            case WARNING, UNKNOWN -> INITIAL_DELAY;
+            case WARNING, UNKNOWN -> WARNING_CHECK_INTERVAL;
         };
     }
 
-    /** Requests a check that begins after this call. Concurrent callers share it. */
+    /** Requests a check that starts after this call. Concurrent callers share the same check. */
     public CompletableFuture<Void> refresh() {
-        CompletableFuture<Void> future = pendingRefresh
-                .updateAndGet(pending -> pending.or(() -> Optional.of(new CompletableFuture<>())))
-                .orElseThrow();
+        CompletableFuture<Void> created = new CompletableFuture<>();
+        CompletableFuture<Void> pending = pendingRefresh.compareAndExchange(null, created);
         loop.wake();
-        return future.copy();
+        return (pending == null ? created : pending).copy();
     }
 
-    /** The health check {@code next-start}; empty until the first preflight has ended. */
+    /** Returns the {@code next-start} health check, or empty until the first preflight has completed. */
     public Optional<CheckView> latestCheck() {
-        return latest;
+        return Optional.ofNullable(latest);
     }
 
     static CheckView toView(PreflightReport report, ClusterView cluster) {
         List<PreflightFinding> blockers = report.restartBlockers();
-        // A member that serves from deleted files looks healthy, but what it acknowledges is on no disk.
+        // A member that serves from deleted files looks healthy, but its acknowledged writes are not durable.
         boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
                 && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
@@ -90,7 +92,7 @@ public final class PreflightMonitor implements AutoCloseable {
                 (double) blockers.size(),
                 0.0,
                 "count",
-                "etcd reads its settings, program and data anew at its next start, even after a crash or a reboot.",
+                "etcd reloads its settings, binary and data at every start, including after a crash or a reboot.",
                 blockers.isEmpty() ? null : PreflightReport.remedies(blockers));
     }
 

@@ -7,13 +7,13 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * The result of one preflight.
+ * The result of a preflight.
  *
- * @param findings worst first
+ * @param findings the findings, most severe first
  */
 public record PreflightReport(List<PreflightFinding> findings) {
 
-    /** The name of the gate, the health check and the diagnosis that show a report. */
+    /** The ID of the health check that shows a report. */
     public static final String CHECK_ID = "next-start";
 
     public static final PreflightReport PASSED = new PreflightReport(List.of());
@@ -25,30 +25,30 @@ public record PreflightReport(List<PreflightFinding> findings) {
                 .toList();
     }
 
-    /** The findings because of which etcd must not be started. */
+    /** Returns the findings that block a start. */
     public List<PreflightFinding> startBlockers() {
         return findings.stream().filter(PreflightFinding::blocksStart).toList();
     }
 
-    /** The findings because of which etcd must not be restarted. */
+    /** Returns the findings that block a restart. */
     public List<PreflightFinding> restartBlockers() {
         return findings.stream().filter(PreflightFinding::blocksRestart).toList();
     }
 
-    /** The messages of the findings that block an action; if there are none, those of all others. */
+    /** Returns the messages of the given blockers or, if there are none, of all findings. */
     public String summary(List<PreflightFinding> blockers) {
         return findings.isEmpty()
-                ? "etcd accepts its settings, and its version, certificates and data are in order."
+                ? "etcd accepts its settings, and its version, certificates and data are valid."
                 : (blockers.isEmpty() ? findings : blockers)
                         .stream().map(PreflightFinding::message).collect(Collectors.joining(" "));
     }
 
-    /** What to do about these findings, without a final period. */
+    /** Joins the remedies of the findings, without a final period. */
     public static String remedies(List<PreflightFinding> findings) {
         return findings.stream().map(PreflightFinding::remedy).distinct().collect(Collectors.joining(". "));
     }
 
-    /** This report for an operation that takes care of some kinds of findings itself. */
+    /** Returns a copy without findings of the given kinds. */
     public PreflightReport excluding(Set<Kind> kinds) {
         return new PreflightReport(findings.stream()
                 .filter(finding -> !kinds.contains(finding.kind()))

@@ -5,10 +5,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
-/** The result of an expensive check, for as long as its input does not change. Not thread-safe. */
+/** Caches the result of an expensive check until its input changes. Not thread-safe. */
 final class ResultCache<V> {
 
     /** A computation that runs a program or reads files. */
@@ -17,23 +17,27 @@ final class ResultCache<V> {
     }
 
     private final Predicate<V> isReusable;
-    private Optional<Map.Entry<Object, V>> entry = Optional.empty();
+    private Map.@Nullable Entry<Object, V> entry;
 
-    /** @param isReusable whether a result may be reused; a failure may have a cause that is not part of the input */
+    /**
+     * Creates an empty cache.
+     *
+     * @param isReusable tests whether a result may be cached; the cause of a failure may not be part of the input
+     */
     ResultCache(Predicate<V> isReusable) {
         this.isReusable = isReusable;
     }
 
     V get(Object input, Computation<V> computation) throws IOException {
-        if (entry.isPresent() && entry.get().getKey().equals(input)) {
-            return entry.get().getValue();
+        if (entry != null && entry.getKey().equals(input)) {
+            return entry.getValue();
         }
         V result = computation.compute();
-        entry = isReusable.test(result) ? Optional.of(Map.entry(input, result)) : Optional.empty();
+        entry = isReusable.test(result) ? Map.entry(input, result) : null;
         return result;
     }
 
-    /** A value that changes whenever a file is written, replaced, or given other permissions. */
+    /** Returns a value that changes when the file is written or replaced, or its permissions change. */
     static Object fingerprint(Path file) {
         try {
             return List.of(file, Files.readAttributes(file, "unix:dev,ino,size,ctime"));

@@ -1,8 +1,8 @@
 /**
- * The check of etcd's next start: would the member come back, and would its start harm the cluster?
+ * Checks whether etcd's next start would succeed and whether it would harm the cluster.
  *
- * <p>{@link HostPreflight} lists the checks. The same report is the gate {@code next-start} before a restart or a
- * reboot, guards every start, and is shown by {@code health}, {@code diagnose} and {@code --check-config}.
+ * <p>{@link HostPreflight} lists the checks. Its report backs the {@code next-start} gate before a restart or reboot,
+ * guards every start, and appears in {@code health}, {@code diagnose} and {@code --check-config}.
  */
 @NullMarked
 package io.etcdagent.daemon.preflight;

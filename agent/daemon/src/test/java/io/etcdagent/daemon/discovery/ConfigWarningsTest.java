@@ -17,7 +17,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Tests the warnings for given settings and certificates, without reading files or making calls. */
 class ConfigWarningsTest {
 
     private static final Instant NOW = Instant.parse("2026-11-25T00:00:00Z");
@@ -30,8 +29,6 @@ class ConfigWarningsTest {
         assertEquals(blocking, problems.get(0).blocking(), problems::toString);
         assertTrue(problems.get(0).describe().contains(expected), problems::toString);
     }
-
-    // --- The member ---
 
     private static List<ConfigProblem> checkMember(String... assignments) {
         EtcdCommand command = new EtcdCommand(
@@ -85,14 +82,11 @@ class ConfigWarningsTest {
             assertOnly(
                     false,
                     "etcd.service advertises only " + advertised
-                            + " (ETCD_ADVERTISE_CLIENT_URLS in /etc/default/etcd), which other hosts cannot reach:"
-                            + " their agents will report this member as unreachable, and refuse to restart theirs. Set"
-                            + " ETCD_ADVERTISE_CLIENT_URLS",
+                            + " (ETCD_ADVERTISE_CLIENT_URLS in /etc/default/etcd), which other hosts cannot reach."
+                            + " Their agents will report this member as unreachable and refuse restarts. Set ETCD_ADVERTISE_CLIENT_URLS",
                     actual);
         }
     }
-
-    // --- Its next start ---
 
     private static List<ConfigProblem> checkNextStart(
             List<String> argv, Map<String, String> runningSettings, String... assignments) {
@@ -136,8 +130,6 @@ class ConfigWarningsTest {
                 checkNextStart(shell, Map.of()));
         assertEquals(List.of(), checkNextStart(shell, Map.of("name", "a")));
     }
-
-    // --- Certificates ---
 
     private static CertificateFile certificate(
             String from, String to, boolean server, boolean client, String... hosts) {
@@ -185,7 +177,7 @@ class ConfigWarningsTest {
 
         assertOnly(
                 true,
-                "is not valid for 10.0.0.1, where the agent connects, but for 10.0.0.2, node1",
+                "is not valid for the agent's endpoint host 10.0.0.1 (valid for: 10.0.0.2, node1)",
                 ConfigWarnings.checkEtcdCertificate(otherHosts, ENDPOINT, NOW));
         assertEquals(
                 List.of(), ConfigWarnings.checkEtcdCertificate(otherHosts, URI.create("http://10.0.0.1:2379"), NOW));

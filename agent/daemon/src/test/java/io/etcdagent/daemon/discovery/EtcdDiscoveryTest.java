@@ -20,7 +20,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Uses real files, and a fake systemctl that prints what systemd 252 prints for such units. */
+/** Uses real files and a fake systemctl that mimics the output of systemd 252. */
 class EtcdDiscoveryTest {
 
     private static final UnitName ETCD = new UnitName("etcd.service");
@@ -46,7 +46,7 @@ class EtcdDiscoveryTest {
         Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwxr-xr-x"));
     }
 
-    /** A service with an environment file that may be missing and one that must not. */
+    /** Defines a unit with one optional and one required environment file. */
     private void writeUnit(String command, long pid, String environment) throws IOException {
         Files.writeString(directory.resolve("show"), """
                 MainPID=%d
@@ -211,7 +211,7 @@ class EtcdDiscoveryTest {
         ConfigProblem problem = discover().problems().get(0);
 
         assertTrue(problem.blocking());
-        assertTrue(problem.message().contains("etcd.yaml is not YAML"), problem.message());
+        assertTrue(problem.message().contains("etcd.yaml is not valid YAML"), problem.message());
         assertEquals(1, problem.describe().lines().count(), problem.describe());
     }
 
@@ -238,7 +238,7 @@ class EtcdDiscoveryTest {
                         .toList());
     }
 
-    /** What is found if this process is running. Without variables, its environment is not readable. */
+    /** Runs the discovery with a fake etcd process. If {@code variables} is empty, its environment is unreadable. */
     private DiscoveryResult discoverRunning(List<String> argv, Optional<String> variables) throws IOException {
         writeFile("proc/42/cmdline", String.join("\0", argv) + "\0");
         if (variables.isPresent()) {
@@ -259,7 +259,10 @@ class EtcdDiscoveryTest {
         EtcdSettings etcd = result.member().orElseThrow().settings();
         assertEquals(new SourcedValue<>("now", "ETCD_NAME of the running process of etcd.service"), etcd.name());
         assertEquals(new SourcedValue<>(Path.of("/data"), "ETCD_DATA_DIR in " + settings), etcd.dataDirectory());
-        assertTrue(result.problems().get(0).message().startsWith(unreadable.toString()));
+        assertTrue(result.problems()
+                .get(0)
+                .message()
+                .startsWith("Cannot read the settings of etcd.service from " + unreadable));
         assertTrue(result.problems().toString().contains("name is 'now' and will be 'later'"));
         assertTrue(result.problems().stream().noneMatch(ConfigProblem::blocking), result.problems()::toString);
     }
@@ -354,6 +357,6 @@ class EtcdDiscoveryTest {
                 ChildProcessDiscovery.discover(Path.of("/bin/etcd"), directory.resolve("none"), directory);
 
         assertEquals(Optional.empty(), result.member());
-        assertTrue(result.problems().get(0).describe().endsWith("cannot be read: it does not exist"));
+        assertTrue(result.problems().get(0).describe().endsWith("none: no such file"));
     }
 }

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Uses real files, and a fake systemctl that prints what systemd 252 prints for such units. */
+/** Uses real files and a fake systemctl that mimics the output of systemd 252. */
 class JoinCheckTest {
 
     @TempDir
@@ -89,7 +89,7 @@ class JoinCheckTest {
 
     @Test
     void findBlocker_daemonReloadNeeded_blocks() throws Exception {
-        assertBlocked("it is not known how etcd will start", "/usr/bin/etcd", "NeedDaemonReload=yes\n");
+        assertBlocked("have changed since systemd loaded them", "/usr/bin/etcd", "NeedDaemonReload=yes\n");
     }
 
     @Test
@@ -97,8 +97,7 @@ class JoinCheckTest {
         Path later = Files.writeString(directory.resolve("later.env"), "ETCD_INITIAL_CLUSTER_STATE=new\n");
         files.add(later);
 
-        assertBlocked(
-                "ETCD_INITIAL_CLUSTER_STATE in " + later + ", which comes after " + joinFile, "/usr/bin/etcd", "");
+        assertBlocked("ETCD_INITIAL_CLUSTER_STATE in " + later + ", which overrides " + joinFile, "/usr/bin/etcd", "");
 
         Files.writeString(later, "ETCD_INITIAL_CLUSTER_STATE=existing\nETCD_NAME=a\n");
 
@@ -136,7 +135,7 @@ class JoinCheckTest {
     void findBlocker_discoveryToken_blocks() throws Exception {
         Files.writeString(settings, "ETCD_DISCOVERY_TOKEN=x\n");
 
-        assertBlocked("finds its cluster by discovery (ETCD_DISCOVERY_TOKEN in", "/usr/bin/etcd", "");
+        assertBlocked("uses discovery (ETCD_DISCOVERY_TOKEN in", "/usr/bin/etcd", "");
     }
 
     @Test
@@ -148,7 +147,8 @@ class JoinCheckTest {
     void findBlocker_unreadableEnvironmentFile_blocks() throws Exception {
         Files.writeString(settings, "ETCD_NAME=\"a\n");
 
-        assertBlocked("unterminated quote. It could set how etcd joins", "/usr/bin/etcd", "");
+        assertBlocked("could override the join settings", "/usr/bin/etcd", "");
+        assertBlocked("unterminated quote", "/usr/bin/etcd", "");
     }
 
     @Test

@@ -19,7 +19,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Tests what follows from given settings, without reading files or making calls. */
 class LocalMemberTest {
 
     private static final Instant NOW = Instant.parse("2026-11-25T00:00:00Z");
@@ -85,7 +84,7 @@ class LocalMemberTest {
         EtcdSettings settings = member().settings();
 
         assertEquals(
-                new SourcedValue<>("default", "/usr/bin/docker may set it; etcd's default otherwise", false),
+                new SourcedValue<>("default", "etcd's default, unless /usr/bin/docker sets it", false),
                 settings.name());
         assertEquals(false, settings.dataDirectory().certain());
         assertEquals(true, settings.urls("advertise-client-urls").certain());
@@ -188,7 +187,7 @@ class LocalMemberTest {
         assertEquals(Optional.of(Path.of("/pki/admin-key.pem")), member().key().map(SourcedValue::value));
     }
 
-    /** etcd requires client certificates as soon as it has a CA for them, and only then. */
+    /** etcd requires client certificates only if it has a client CA. */
     @Test
     void of_clientAuthDisabled_usesNoCertificate() {
         set(
@@ -213,7 +212,7 @@ class LocalMemberTest {
     @CsvSource(
             delimiter = '|',
             value = {
-                // listens on | advertises | the agent connects to
+                // listen URLs | advertised URLs | expected endpoint
                 "http://0.0.0.0:2379 | http://10.0.0.1:2379 | http://127.0.0.1:2379",
                 "http://[::]:2379 | http://10.0.0.1:2379 | http://127.0.0.1:2379",
                 "http://127.0.0.1:2379 | http://10.0.0.1:2379 | http://127.0.0.1:2379",
@@ -238,7 +237,7 @@ class LocalMemberTest {
                 "localhost | https://localhost:2379",
                 "etcd.example | https://etcd.example:2379",
                 "*.example | https://etcd.example:2379",
-                // Valid for none of them: the first one, and a reported problem.
+                // If the certificate covers no candidate, the first one is used.
                 "elsewhere | https://127.0.0.1:2379",
             })
     void endpoint_prefersHostInCertificate(String hosts, String endpoint) {
@@ -258,9 +257,7 @@ class LocalMemberTest {
         assertEquals(Optional.empty(), member().describeNameMismatch(responder("node1")));
         assertEquals(Optional.empty(), member().describeNameMismatch(responder("")));
         assertEquals(
-                "This node's member is named node1 (ETCD_NAME in /etc/default/etcd), but node2 (7) answers at its"
-                        + " endpoint: the endpoint belongs to another member, or etcd was not restarted after it got"
-                        + " this name; see: etcd-agent --check-config",
+                "The local member is configured as node1 (ETCD_NAME in /etc/default/etcd), but node2 (7) responds at its endpoint. Either the endpoint is wrong, or etcd was not restarted after a rename. Run: etcd-agent --check-config",
                 member().describeNameMismatch(responder("node2")).orElse(""));
     }
 

@@ -63,7 +63,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Asks a real etcd about units that a stand-in for systemctl prints, beside a member that is running. */
+/** Runs the preflight with a real etcd binary and a fake systemctl, next to a running member. */
 final class HostPreflightIT {
 
     private static final String ETCD = EtcdBinaries.etcd().toString();
@@ -81,7 +81,7 @@ final class HostPreflightIT {
     private String unitProperties = "";
     private String otherUnitProperties = "";
     private List<Path> sandboxed = List.of();
-    private Optional<HostPreflight> preflight = Optional.empty();
+    private @Nullable HostPreflight preflight;
 
     @BeforeAll
     static void startMember() throws Exception {
@@ -135,21 +135,21 @@ final class HostPreflightIT {
         %s
         """.formatted(command, environment, directory, unitProperties));
         Files.writeString(directory.resolve("show-other"), "LoadState=loaded\n" + otherUnitProperties);
-        if (preflight.isEmpty()) {
+        if (preflight == null) {
             Path systemctl = Commands.writeScript(
                     directory.resolve("systemctl"),
                     "cd '" + directory + "'; case $* in *etcd.service*) cat show ;; *) cat show-other ;; esac");
             EtcdDiscovery discovery =
                     new EtcdDiscovery(new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"));
-            preflight = Optional.of(new HostPreflight(
+            preflight = new HostPreflight(
                     () -> discovery.readNextStart(new UnitName("etcd.service")),
                     directory.resolve("join.env"),
                     directory,
                     Optional.empty(),
                     sandboxed,
-                    new SystemTime()));
+                    new SystemTime());
         }
-        return preflight.get().check(current);
+        return preflight.check(current);
     }
 
     private void assertFinds(Kind... expected) throws IOException {
@@ -169,7 +169,7 @@ final class HostPreflightIT {
         assertTrue(findings.stream().anyMatch(finding -> finding.message().contains(text)), findings::toString);
     }
 
-    /** Moves all settings into a config file, followed by more lines. */
+    /** Moves all settings into a config file and appends the given lines. */
     private void useConfigFile(String extraLines) throws IOException {
         String settings = variables.entrySet().stream()
                 .map(entry ->
@@ -403,7 +403,7 @@ final class HostPreflightIT {
         assertFinds(NO_DATA);
         Files.createDirectories(directory.resolve("data/member/wal"));
         assertFinds(NO_DATA);
-        // It would vote under its old ID, without its log.
+        // The member would vote with its old ID but without its log.
         variables.put("ETCD_INITIAL_CLUSTER_STATE", "existing");
         assertFinds(NO_DATA);
 
@@ -471,7 +471,7 @@ final class HostPreflightIT {
         assertFinds(NOT_CHECKED);
 
         Files.delete(link);
-        preflight = Optional.empty();
+        preflight = null;
         assertFinds(NOT_CHECKED, NO_DATA);
     }
 
