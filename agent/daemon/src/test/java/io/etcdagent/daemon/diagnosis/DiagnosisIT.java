@@ -28,7 +28,7 @@ import org.junit.jupiter.api.TestInstance;
  * etcd versions.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
-final class ProvokedDiagnosisIT {
+final class DiagnosisIT {
 
     /** etcd waits 6 s for the other members before it reports the failure. */
     private static final Duration FAILURE_TIMEOUT = Duration.ofSeconds(40);
