@@ -36,6 +36,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
     /** The error with which etcd 3.4 denies a stream (auth/store.go). */
     private static final String ETCD_34_STREAM_DENIED = "auth: permission denied";
 
+    /** Go's context.DeadlineExceeded. */
+    private static final String SERVER_DEADLINE_EXCEEDED = "context deadline exceeded";
+
     /** gRPC's error for an oversized response (MessageDeframer). */
     private static final String MESSAGE_TOO_LARGE = "gRPC message exceeds maximum size";
 
@@ -136,6 +139,8 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         }
         return switch (code) {
             case DEADLINE_EXCEEDED -> Kind.TIMEOUT;
+            // The deadline also expires on the server. If that happens first, etcd 3.4 reports it as UNKNOWN.
+            case UNKNOWN -> errorText.equals(SERVER_DEADLINE_EXCEEDED) ? Kind.TIMEOUT : Kind.UNREACHABLE;
             // The server is an old etcd version, or not etcd at all.
             case UNIMPLEMENTED -> Kind.REFUSED;
             default -> Kind.UNREACHABLE;

@@ -50,6 +50,7 @@ class GrpcErrorMapperTest {
         "UNAUTHENTICATED, etcdserver: invalid auth token, PERMISSION_DENIED",
         "INVALID_ARGUMENT, etcdserver: revision of auth store is old, PERMISSION_DENIED",
         "INVALID_ARGUMENT, 'etcdserver: authentication failed, invalid user ID or password', PERMISSION_DENIED",
+        "UNKNOWN, context deadline exceeded, TIMEOUT",
         "UNIMPLEMENTED, unknown service etcdserverpb.KV, REFUSED",
     })
     void map_etcdError_determinesKind(Status.Code code, String errorText, Kind kind) {
