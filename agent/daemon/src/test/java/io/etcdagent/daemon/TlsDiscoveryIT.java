@@ -178,8 +178,8 @@ class TlsDiscoveryIT {
 
         assertEquals(1, AgentProcesses.awaitExitStatus(startUnprivileged()));
 
-        assertLogLine("etcd-agent: " + environmentFile
-                + ", with the settings of .*, cannot be read: permission denied for user .*");
+        assertLogLine("etcd-agent: Cannot read the settings of .* from " + environmentFile
+                + ": permission denied for user .*");
         assertEquals(1, Files.readAllLines(log()).size());
     }
 
