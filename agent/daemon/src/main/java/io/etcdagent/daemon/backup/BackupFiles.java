@@ -240,7 +240,8 @@ public class BackupFiles {
         } catch (SnapshotException e) {
             throw new SnapshotException(
                     "The snapshot of " + member.endpoint() + " is corrupt and was discarded: " + e.getMessage()
-                            + ". The member's database file may be corrupt too. To check it, see: etcd-agentctl db check --help",
+                            + ". The member's database file may be corrupt too."
+                            + " To check it, see: etcd-agentctl db check --help",
                     e);
         }
     }

@@ -55,7 +55,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Creates one backup of the cluster per interval. The agents elect one of themselves to back up its local member.
+ * Creates one backup of the cluster per interval. One agent is elected to back up its local member.
  *
  * <p>Two keys in etcd coordinate this. The first describes the latest backup, whose age each agent measures with its
  * own monotonic clock. The second is the claim, which an agent creates when a backup is due, in a transaction that
@@ -143,7 +143,7 @@ public final class Backups implements AutoCloseable {
     // Used only by the loop thread.
     private Deadline nextAttempt;
 
-    /** Since when a backup has been due and unclaimed. The rank delay counts from this time. */
+    /** The time at which a backup became due and unclaimed. The rank delay counts from here. */
     private OptionalLong unclaimedSinceNanos = OptionalLong.empty();
 
     private long claimRevision;
@@ -399,9 +399,8 @@ public final class Backups implements AutoCloseable {
                 node.get().orElseThrow(() -> new SnapshotException("The local etcd has not responded yet."));
         DataLoss loss = cluster.get().dataLoss();
         if (loss.members().containsKey(localNode.member())) {
-            throw new SnapshotException(
-                    localNode.label()
-                            + " was rolled back and may lack acknowledged writes. To save its data anyway, run: etcd-agentctl snapshot FILE");
+            throw new SnapshotException(localNode.label() + " was rolled back and may lack acknowledged writes."
+                    + " To save its data anyway, run: etcd-agentctl snapshot FILE");
         }
         Backup backup;
         try {
@@ -536,10 +535,10 @@ public final class Backups implements AutoCloseable {
             }
         }
         if (!errors.isEmpty()) {
-            throw new SnapshotException(errors.size() + " of " + candidates.size() + " backups failed verification. "
+            throw new SnapshotException("Unusable backups: " + errors.size() + " of " + candidates.size() + ". "
                     + String.join("; ", errors));
         }
-        return "Verified " + candidates.size() + (candidates.size() == 1 ? " backup." : " backups.");
+        return candidates.size() + (candidates.size() == 1 ? " backup is intact." : " backups are intact.");
     }
 
     /**

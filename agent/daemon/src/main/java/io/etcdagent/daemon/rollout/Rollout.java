@@ -25,9 +25,11 @@ import java.time.Instant;
 import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -125,7 +127,8 @@ public record Rollout(
      * exceeded.
      *
      * <p>Each agent computes this independently. If two agents disagree, for example during a leader change, the first
-     * to write its step wins. The order does not prevent two members from being down at once: the restart lock and the
+     * to write its step wins. The order does not prevent two members from being down simultaneously: the restart lock
+     * and the
      * disruption record do.
      */
     Optional<RolloutMemberView> nextMember(Optional<MemberId> leader) {
@@ -137,7 +140,7 @@ public record Rollout(
                         .findFirst();
     }
 
-    /** Sorts started members by start time, followed by the followers by ID, and the current leader last. */
+    /** Sorts the members: started ones by start time, then followers by ID, then the current leader. */
     static List<RolloutMemberView> sortMembers(List<RolloutMemberView> members, Optional<MemberId> leader) {
         String leaderId = leader.map(MemberId::hex).orElse(null);
         return members.stream()
@@ -149,7 +152,8 @@ public record Rollout(
     }
 
     /**
-     * Ends the rollout if all members have finished, or pauses it if the failure budget is exceeded. Otherwise returns it unchanged.
+     * Ends the rollout if all members have finished, or pauses it if the failure budget is exceeded. Otherwise returns
+     * it unchanged.
      */
     Rollout conclude(String now) {
         List<RolloutMemberView> failed = view.membersInState(RolloutMemberState.FAILED);
@@ -181,17 +185,19 @@ public record Rollout(
                 + (succeeded == total ? "." : ", " + (total - succeeded) + " skipped.");
     }
 
-    /** Appends the members' own notices and failed gates. Their next steps apply to their own hosts. */
+    /** Appends the notices and failed gates of the members. Each next step names the member on whose host it runs. */
     static Notice withMemberDetails(Notice notice, List<RolloutMemberView> members) {
         Notice result = notice;
         for (RolloutMemberView member : members) {
             Notice status = Objects.requireNonNullElse(member.notice(), Notice.of(member.message()));
             result = result.withDetail(members.size() == 1 ? status.summary() : member.name() + ": " + status.summary())
                     .withDetails(status.details());
+            Set<NextStep> steps = new LinkedHashSet<>(status.next());
             for (GateView gate : GateView.rootCauses(Gate.failed(member.gates()))) {
                 result = result.withDetail(gate.name() + ": " + gate.evidence());
+                steps.addAll(gate.next());
             }
-            for (NextStep step : status.next()) {
+            for (NextStep step : steps) {
                 result = result.withNext(step.purpose() + " (on " + member.name() + ")", step.command());
             }
         }
@@ -199,9 +205,11 @@ public record Rollout(
     }
 
     /**
-     * Reconciles the rollout with the member list. Removed members are skipped, new members are excluded, and both get a note.
+     * Reconciles the rollout with the member list. Removed members are skipped, new members are excluded, and both get
+     * a note.
      *
-     * @param memberList the member list, read through a quorum after this rollout was read. An older list could lack a member that has just joined
+     * @param memberList the member list, read through a quorum after this rollout was read. An older list could lack a
+     *     member that has just joined
      */
     Rollout reconcile(MemberList memberList, String now) {
         List<String> notes = new ArrayList<>(view.notes());
@@ -229,7 +237,9 @@ public record Rollout(
         return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, window);
     }
 
-    /** Refuses to resume from a pause that the caller has not seen, which would also retry members that failed later. */
+    /**
+     * Refuses to resume from a pause that the caller has not seen, which would also retry members that failed later.
+     */
     void requirePausedSince(String since) throws RequestRefusedException {
         RolloutPause pause = view.pause();
         if (pause != null && !pause.since().equals(since)) {
@@ -247,7 +257,8 @@ public record Rollout(
     /**
      * Changes the state at an operator's request. Returns the rollout unchanged if it is already in that state.
      *
-     * <p>After a pause or an abort no further step starts, but a member that is down is still started and verified. Resuming retries the failed members.
+     * <p>After a pause or an abort no further step starts, but a member that is down is still started and verified.
+     * Resuming retries the failed members.
      */
     Rollout transitionTo(RolloutState target, String requestedBy, String reason, String now)
             throws RequestRefusedException {

@@ -189,7 +189,7 @@ public final class RolloutPlanner {
         }
     }
 
-    /** Returns the version from which on members are skipped. */
+    /** Returns the lowest version at which a member is skipped. */
     private static Optional<EtcdVersion> versionThreshold(RolloutRequest request) {
         return Optional.ofNullable(request.ifVersionOlderThan()).flatMap(EtcdVersion::parse);
     }
@@ -241,8 +241,7 @@ public final class RolloutPlanner {
         List<RolloutMemberView> members = new ArrayList<>();
         for (Member member : selected) {
             boolean isLeader = leader.isPresent() && leader.get().equals(member.id());
-            String explanation =
-                    isLeader ? "Current leader: goes last, after transferring leadership." : "Follower: ordered by ID.";
+            String explanation = isLeader ? "Leader (transfers leadership first)." : "Follower.";
             RolloutMemberView view =
                     RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : "");
             Optional<String> skipReason = threshold.isEmpty()
@@ -309,7 +308,11 @@ public final class RolloutPlanner {
     /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
     private List<GateView> checkGates(RolloutView plan, ClusterView cluster) {
         List<GateView> gates = new ArrayList<>(stopGates.dryRun());
-        gates.add(checkMembersHealthy(cluster));
+        GateView membersHealthy = checkMembersHealthy(cluster);
+        boolean localHealthy = cluster.localMember().map(cluster::isHealthy).orElse(false);
+        boolean othersUnhealthy = Gate.failed(gates).stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY));
+        boolean alreadyReported = !membersHealthy.passed() && localHealthy && othersUnhealthy;
+        gates.add(alreadyReported ? membersHealthy.withCause(GateId.OTHERS_HEALTHY) : membersHealthy);
         // Do not wait for agents if another gate has already failed.
         Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
         gates.add(checkAgentsPresent(cluster, plan.membersInState(RolloutMemberState.PENDING), timeout));
@@ -381,7 +384,7 @@ public final class RolloutPlanner {
         Optional<String> blocker = hooks.blocker(hook);
         return blocker.isEmpty()
                 ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook " + hook + " can run on this node.")
-                : GateView.fail(GateId.HOOK_RUNNABLE, "Cannot run hook " + hook + " on this node: " + blocker.get())
+                : GateView.fail(GateId.HOOK_RUNNABLE, "Cannot run on this node: " + blocker.get())
                         .withRemedy("Install the hook on every node, owned by root and executable.");
     }
 

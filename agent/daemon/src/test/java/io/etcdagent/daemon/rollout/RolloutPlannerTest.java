@@ -44,10 +44,7 @@ final class RolloutPlannerTest {
 
         assertEquals(List.of("m2", "m3", "m1"), names(plan));
         assertEquals(
-                List.of(
-                        "Follower: ordered by ID.",
-                        "Follower: ordered by ID.",
-                        "Current leader: goes last, after transferring leadership."),
+                List.of("Follower.", "Follower.", "Leader (transfers leadership first)."),
                 plan.stream().map(RolloutMemberView::message).toList());
     }
 

@@ -49,8 +49,7 @@ final class DefragmentOperation extends Operation {
 
     @Override
     protected OperationResult dryRun() {
-        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
-        return dryRunResult(gates.dryRun(run.request()));
+        return dryRun(gates);
     }
 
     @Override

@@ -131,7 +131,7 @@ final class NospaceOperation extends Operation {
     /** Checks the gates and reports the plan. */
     @Override
     protected OperationResult dryRun() {
-        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
+        enterDryRun();
         try {
             reportPlan(requireGates());
             return dryRunResult(List.of());
@@ -151,6 +151,7 @@ final class NospaceOperation extends Operation {
     private static OperationAbortedException retryable(Notice notice, List<GateView> failedGates) {
         return OperationAbortedException.incomplete(notice.withNext(RETRY), failedGates);
     }
+
     // ---- gates ----
 
     private List<GateView> failedGates(ClusterView cluster) {
@@ -225,13 +226,12 @@ final class NospaceOperation extends Operation {
                 .collect(Collectors.joining(", then "));
         run.reportProgress("alarms: " + alarms + "; quota: " + describeQuota(configured));
         run.reportProgress("database files: " + sizes);
-        run.reportProgress(
-                "plan: compact the history up to revision " + compactRevision(latestRevision) + " (latest: "
-                        + latestRevision
-                        + "). Current values are kept. Older revisions are deleted permanently, so reads and watches that need them will fail");
-        run.reportProgress(
-                "plan: defragment " + order
-                        + ". Each member is unresponsive in the meantime. If the first file does not shrink well below the quota, the others are skipped");
+        run.reportProgress("plan: compact the history up to revision " + compactRevision(latestRevision) + " (latest: "
+                + latestRevision
+                + "). Current values are kept. Older revisions are deleted permanently,"
+                + " so reads and watches that need them will fail");
+        run.reportProgress("plan: defragment " + order + ". Each member is unresponsive in the meantime."
+                + " If the first file does not shrink well below the quota, the others are skipped");
         // Only a warning here: compaction reduces the required space, so the gate is evaluated after it.
         Gate.failed(members.stream()
                         .map(member -> checkDiskSpace(member, cluster))
@@ -292,7 +292,7 @@ final class NospaceOperation extends Operation {
         try {
             localEtcd.connection().compact(revision, COMPACT_TIMEOUT);
         } catch (EtcdException e) {
-            // A concurrent compaction by another client is equally good.
+            // A concurrent compaction by another client has the same effect.
             if (e.kind() != EtcdException.Kind.COMPACTED) {
                 throw e;
             }
@@ -385,7 +385,10 @@ final class NospaceOperation extends Operation {
         return size <= limit - limit / HEADROOM_DIVISOR;
     }
 
-    /** Adds the steps to raise the quota manually. Agents cannot restart members during the alarm, because the restart lock needs a new lease. */
+    /**
+     * Adds the steps to raise the quota manually. Agents cannot restart members during the alarm, because the restart
+     * lock needs a new lease.
+     */
     private Notice withQuotaSteps(Notice notice, long dbSize) {
         long suggested = 2 * Math.max(dbSize, quota.orElse(0));
         return notice.withDetail("To raise the quota, set ETCD_QUOTA_BACKEND_BYTES=" + suggested
@@ -412,8 +415,12 @@ final class NospaceOperation extends Operation {
 
     private void awaitAllHealthy(String label, Optional<String> error, int defragmented)
             throws OperationAbortedException, InterruptedException {
-        List<GateView> failedGates =
-                run.poller(POLL_INTERVAL).poll(run.time().after(verifyTimeout), this::checkHealthGates, List::isEmpty);
+        List<GateView> failedGates = run.poller(POLL_INTERVAL)
+                .poll(
+                        run.time().after(verifyTimeout),
+                        this::failedHealthGates,
+                        List::isEmpty,
+                        run.events()::reportWaiting);
         if (!failedGates.isEmpty()) {
             String cause = "The cluster is not healthy " + verifyTimeout.toSeconds()
                     + " s after the defragmentation of " + label + ".";
@@ -421,18 +428,13 @@ final class NospaceOperation extends Operation {
         }
     }
 
-    /** Returns the failed health gates, and reports them as progress. */
-    private List<GateView> checkHealthGates() {
-        List<GateView> failedGates = failedGates(observer.observeCluster()).stream()
+    private List<GateView> failedHealthGates() {
+        return failedGates(observer.observeCluster()).stream()
                 .filter(gate -> gate.is(GateId.CLUSTER_REACHABLE) || gate.is(GateId.ALL_MEMBERS_HEALTHY))
                 .toList();
-        if (!failedGates.isEmpty()) {
-            run.events().reportWaiting(failedGates);
-        }
-        return failedGates;
     }
 
-    /** Fails if too little space was freed, so that the remaining members are not made unavailable for nothing. */
+    /** Fails if too little space was freed, so that the remaining members are not made unavailable needlessly. */
     private void requireHeadroom(String label, long before, long after, int defragmented)
             throws OperationAbortedException {
         long limit = quota.orElse(before);
@@ -478,8 +480,8 @@ final class NospaceOperation extends Operation {
                 .withDetail("The database files shrank from " + FileSize.format(before) + " to "
                         + FileSize.format(after) + " in total.")
                 .withDetail("The history was compacted up to revision " + compactRevision + ".")
-                .withDetail(
-                        "To prevent a recurrence, find the client that writes the most, and check --auto-compaction-retention.");
+                .withDetail("To prevent a recurrence, find the client that writes the most,"
+                        + " and check --auto-compaction-retention.");
         return run.finish(
                 "all test writes succeeded",
                 () -> {},

@@ -334,9 +334,9 @@ final class MemberReplacement {
 
     static Notice describeSuspension(String operationId, List<Member> downVoters) {
         String labels = downVoters.stream().map(Member::label).collect(Collectors.joining(", "));
-        return Notice.of("Recovery " + operationId + " is suspended until " + labels + " is healthy or removed.")
-                .withDetail("The dead member was removed, but etcd does not add a member while another voter is down.")
-                .withDetail("The agent resumes the recovery automatically.")
+        return Notice.of("Recovery " + operationId + " is suspended while another voter is down: " + labels + ".")
+                .withDetail("The dead member was removed, but etcd refuses to add the new one.")
+                .withDetail("The agent resumes the recovery once all other voters are healthy or removed.")
                 .withNext("On the host of " + labels, "etcd-agentctl diagnose")
                 .withNext(
                         "If that host is permanently lost",

@@ -328,8 +328,8 @@ final class RebuildOperation extends Operation {
                     OperationState.SUCCEEDED,
                     Notice.of(summary + ".")
                             .withDetails(details)
-                            .withDetail(
-                                    "Keep the lost hosts powered off or their etcd disabled: together they could revive the old cluster.")
+                            .withDetail("Keep the lost hosts powered off or their etcd disabled:"
+                                    + " together they could revive the old cluster.")
                             .withNext("Stop etcd on all other hosts, then run on one host at a time", joinCommand));
         }
         return OperationResult.of(
@@ -352,7 +352,7 @@ final class RebuildOperation extends Operation {
 
     /**
      * Writes the record on a best-effort basis. If that fails, for example under a restored NOSPACE alarm, joining
-     * nodes merely cannot tell whether their data is newer.
+     * nodes merely cannot determine whether their data is newer.
      */
     private void writeRebuildRecord(RebuildManifest manifest) {
         RebuildRecord record =
@@ -422,7 +422,7 @@ final class RebuildOperation extends Operation {
 
     private OperationResult reportPlan() throws InterruptedException {
         OperationEvents events = run.events();
-        events.enterPhase(Phase.CHECK, "checking the gates for a dry run");
+        enterDryRun();
         checkBackup();
         RebuildEvidence evidence = collectEvidence(parameters, Optional.empty());
         evidence.context().peers().forEach(peer -> events.reportProgress(peer.describe()));
@@ -435,7 +435,8 @@ final class RebuildOperation extends Operation {
             try {
                 events.reportProgress(
                         restoredData.canBumpRevision()
-                                ? "would bump the revision and mark it as compacted, so that watching clients resynchronize"
+                                ? "would bump the revision and mark it as compacted,"
+                                        + " so that watching clients resynchronize"
                                 : NO_BUMP_WARNING);
             } catch (IOException e) {
                 return OperationResult.of(

@@ -117,8 +117,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
                     Notice.of("Rebuild " + checkpoint.operationId() + " is waiting for etcd to serve the new data.")
                             .withDetail(e.getMessage())
                             .withNext("To find the cause", "etcd-agentctl diagnose")
-                            .withNext("To rebuild from other data", "etcd-agentctl rebuild --backup FILE")
-                            .text()));
+                            .withNext("To rebuild from other data", "etcd-agentctl rebuild --backup FILE")));
         }
     }
 }

@@ -3,7 +3,8 @@ package io.etcdagent.daemon.operation.replace;
 import io.avaje.jsonb.Json;
 
 /**
- * Describes the source of a rebuild. Stored in the new cluster, so that a joining node can tell whether its own data is
+ * Describes the source of a rebuild. Stored in the new cluster, so that a joining node can determine whether its local
+ * data is
  * newer.
  *
  * @param clusterId the hexadecimal ID of the new cluster, needed because a backup can carry the record into later

@@ -33,7 +33,7 @@ final class RecoverGateCheck implements OperationGates {
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
-    private final GateCheck coordination;
+    private final GateCheck stopGates;
     private final MemberData memberData;
     private final RebuiltCluster rebuiltCluster;
 
@@ -48,7 +48,7 @@ final class RecoverGateCheck implements OperationGates {
             RebuiltCluster rebuiltCluster) {
         this.localEtcd = localEtcd;
         this.observer = observer;
-        this.coordination = stopGates;
+        this.stopGates = stopGates;
         this.memberData = memberData;
         this.rebuiltCluster = rebuiltCluster;
     }
@@ -63,9 +63,9 @@ final class RecoverGateCheck implements OperationGates {
         HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
         Optional<String> deadId = deadMemberId(cluster);
-        LockState lockState = coordination.lockState(cluster);
+        LockState lockState = stopGates.lockState(cluster);
         // A recovery takes over an existing record of the local member, so that record does not block it.
-        RecordState recordState = coordination.recordState(
+        RecordState recordState = stopGates.recordState(
                 cluster, disruption -> deadId.isPresent() && deadId.get().equals(disruption.memberId()));
         return evaluate(request, observation, lockState, recordState, diagnose(observation));
     }
@@ -73,8 +73,8 @@ final class RecoverGateCheck implements OperationGates {
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         HealthObservation observation = observer.observe();
-        LockState lockState = coordination.heldLockState(claim);
-        RecordState recordState = coordination.recordStateUnderLock(run, recordWritten, run.node()::owns);
+        LockState lockState = stopGates.heldLockState(claim);
+        RecordState recordState = stopGates.recordStateUnderLock(run, recordWritten, run.node()::owns);
         if (failureCause == null) {
             failureCause = diagnose(observation);
         }

@@ -257,7 +257,7 @@ final class RecoverOperation extends Operation {
             return Optional.empty();
         }
         String label = dead.get().label();
-        // Applies even to a member that was rolled back, because its current disk may have been restored since.
+        // Applies even to a member that was rolled back, because its original disk may have been reattached.
         if (cluster.isServing(dead.get())) {
             OperationResult result = OperationResult.of(
                     OperationState.FAILED,
@@ -288,7 +288,7 @@ final class RecoverOperation extends Operation {
     /** Checks the gates and reports the planned steps. */
     @Override
     protected OperationResult dryRun() {
-        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
+        enterDryRun();
         Optional<MemberList> rebuilt = otherClusters.findRebuiltCluster();
         List<GateView> gates;
         ClusterView cluster;
@@ -326,9 +326,9 @@ final class RecoverOperation extends Operation {
                                         : "voter, because this etcd version does not support learners")));
         List<Member> downVoters = context.votersBlockingAdd(plan);
         if (!downVoters.isEmpty()) {
-            events.reportProgress(
-                    "etcd before 3.5.30 and 3.6.11 does not add a member while a voter is down, so the recovery would wait for "
-                            + downVoters.stream().map(Member::label).collect(Collectors.joining(", ")));
+            events.reportProgress("etcd before 3.5.30 and 3.6.11 does not add a member while a voter is down,"
+                    + " so the recovery would wait for "
+                    + downVoters.stream().map(Member::label).collect(Collectors.joining(", ")));
         }
         events.enterPhase(
                 Phase.START, "would start etcd without data and with the initial cluster " + context.initialCluster());

@@ -122,8 +122,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
                     Notice.of("Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
                             .withDetail("A snapshot from before the recovery, usable with rebuild --backup, is kept in "
                                     + memberData.snapshotPath(checkpoint.operationId()))
-                            .withNext("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")
-                            .text()));
+                            .withNext("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")));
         }
         return suspension(checkpoint, cluster);
     }
@@ -146,13 +145,11 @@ public final class RecoverProcedure extends ReplacementProcedure {
                 return Optional.empty();
             }
             return Optional.of(new PendingWork.MemberUnhealthy(
-                    MemberReplacement.describeSuspension(checkpoint.operationId(), downVoters)
-                            .text()));
+                    MemberReplacement.describeSuspension(checkpoint.operationId(), downVoters)));
         } catch (CoordinationException e) {
             return Optional.of(new PendingWork.MemberUnhealthy(
                     Notice.of("Recovery " + checkpoint.operationId() + " cannot be resumed yet.")
-                            .withDetail(e.getMessage())
-                            .text()));
+                            .withDetail(e.getMessage())));
         }
     }
 

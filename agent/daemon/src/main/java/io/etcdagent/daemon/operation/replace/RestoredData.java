@@ -227,8 +227,8 @@ public final class RestoredData {
         boolean requiresEtcdutl = info.storageVersion().isPresent();
         Optional<Path> program = findProgram();
         if (program.isEmpty() || (requiresEtcdutl && !program.get().endsWith("etcdutl"))) {
-            return Optional.of(
-                    "The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH. Install it, or copy it to /usr/local/bin.");
+            return Optional.of("The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH."
+                    + " Install it, or copy it to /usr/local/bin.");
         }
         DataDirectory data = new DataDirectory(dataDirectory(), requireMember().walDirectory());
         try {
