@@ -77,13 +77,15 @@ public final class OperationsApi implements AgentApi.Operations {
         }
         if (!failedGates.isEmpty()) {
             refusalListener.accept(failedGates);
-            Notice notice = OperationResult.refused(request.kind(), failedGates)
-                    .notice()
-                    .withNext(
-                            "To see all gates",
-                            request.kind() == OperationKind.RECOVER
-                                    ? "etcd-agentctl recover --dry-run"
-                                    : "etcd-agentctl gates");
+            Notice notice = OperationResult.refused(request.kind(), failedGates).notice();
+            if (GateView.rootCauses(failedGates).stream()
+                    .allMatch(gate -> gate.next().isEmpty())) {
+                notice = notice.withNext(
+                        "To see all gates",
+                        request.kind() == OperationKind.RECOVER
+                                ? "etcd-agentctl recover --dry-run"
+                                : "etcd-agentctl gates");
+            }
             throw toApiException(new RequestRefusedException(notice, failedGates));
         }
     }

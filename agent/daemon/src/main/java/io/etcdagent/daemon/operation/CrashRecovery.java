@@ -321,8 +321,7 @@ final class CrashRecovery {
             procedures.getResumable(replacement.kind()).cleanUp(replacement);
             return new PendingWork.Cleanup(name + " had no effect and was cleaned up.");
         } catch (CoordinationException | OperationStoreException e) {
-            Notice notice = Notice.of(name + " had no effect but cannot be cleaned up yet.")
-                    .withDetail(e.getMessage());
+            Notice notice = Notice.of(name + " had no effect but cannot be cleaned up yet: " + e.getMessage());
             // If a previous stop keeps the member down, the quorum may depend on it, so a start must be accepted.
             return replacement.keepsMemberDown()
                     ? new PendingWork.Maintenance(notice.withNext(NextCommands.START))

@@ -1,9 +1,8 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.protocol.GateView;
-import java.util.Objects;
 
-/** etcd was not started, because its start would harm the cluster or its data (S6). Retrying does not help. */
+/** Thrown when etcd is not started because that would harm the cluster or its data. Retrying does not help. */
 public final class HarmfulStartException extends Exception {
 
     private static final long serialVersionUID = 1;
@@ -11,18 +10,17 @@ public final class HarmfulStartException extends Exception {
     private final transient GateView gate;
 
     HarmfulStartException(GateView gate) {
-        super(gate.evidence() + " " + gate.remedy());
         this.gate = gate;
     }
 
-    /** The failed gate {@code next-start}. */
+    /** Returns the failed {@code next-start} gate. */
     GateView gate() {
         return gate;
     }
 
-    /** The cause and the remedy, without a final period; never null. */
+    /** Returns the cause, followed by the remedy. */
     @Override
     public String getMessage() {
-        return Objects.requireNonNull(super.getMessage());
+        return gate.evidence() + " " + String.join(" ", gate.advice());
     }
 }

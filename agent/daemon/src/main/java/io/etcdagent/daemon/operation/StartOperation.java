@@ -58,9 +58,7 @@ final class StartOperation extends Operation {
     private GateView checkNextStart() {
         GateView gate = NextStartGate.checkStart(lifecycle.starter().runPreflight());
         // A running etcd is only verified, so the outcome of its next start is irrelevant.
-        return !gate.passed() && isUnitActive()
-                ? new GateView(GateId.NEXT_START, true, true, "etcd is already running.", null, false)
-                : gate;
+        return !gate.passed() && isUnitActive() ? GateView.pass(GateId.NEXT_START, "etcd is already running.") : gate;
     }
 
     private boolean isUnitActive() {

@@ -132,7 +132,7 @@ final class RestartIT {
     void restart_recordRemovedExternally_stopsNothing() throws Exception {
         callActions.put("arm", () -> new Etcdctl(endpoint).run("del", KEYS.disruption()));
 
-        assertAborted(restart(), "was removed, so other members");
+        assertAborted(restart(), "was deleted externally");
     }
 
     private void assertAborted(OperationView result, String expectedMessage) {
