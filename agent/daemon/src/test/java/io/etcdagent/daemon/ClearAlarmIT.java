@@ -218,7 +218,7 @@ final class ClearAlarmIT {
                 .map(event -> event.operation().message())
                 .collect(Collectors.joining("\n"));
         assertTrue(output.contains("compact the history up to revision " + revision), output);
-        assertTrue(output.contains("dry run: all gates are open; nothing was done"), output);
+        assertTrue(output.contains("Dry run: all gates pass. Nothing was changed."), output);
         assertEquals(initialAlarms, alarms());
         assertEquals(revision, etcdctl().revision());
     }

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutChangeRequest;
@@ -81,7 +82,7 @@ final class RestartHookIT {
                         .withHook("nosuch")));
         assertEquals(409, rolloutError.problem().status());
         assertTrue(
-                rolloutError.problem().detail().contains("hook-runnable"),
-                rolloutError.problem().detail());
+                rolloutError.gates().stream().anyMatch(gate -> gate.is(GateId.HOOK_RUNNABLE)),
+                rolloutError.gates()::toString);
     }
 }

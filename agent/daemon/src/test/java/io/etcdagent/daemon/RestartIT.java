@@ -93,7 +93,9 @@ final class RestartIT {
                 () -> agent.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test")));
         assertEquals(initialRefusals + 4, refusalCount(agent));
         RolloutView plan = agent.startRollout(RolloutRequest.defaults().withDryRun(true));
-        assertTrue(plan.message().contains("blocked by others-healthy"), plan.message());
+        assertTrue(
+                plan.gates().stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY) && !gate.passed()),
+                plan::toString);
         assertEquals(List.of(), observer.stoppedMembers());
         peer.runToSuccess(OperationKind.START);
     }
