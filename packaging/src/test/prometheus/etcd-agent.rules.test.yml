@@ -1,5 +1,5 @@
 # Every alert has at least one firing and one non-firing case, checked against the ALERTS series.
-rule_files: [../../packages/prometheus/etcd-agent.rules.yml]
+rule_files: [../../../packages/prometheus/etcd-agent.rules.yml]
 evaluation_interval: 1m
 tests:
   - name: 'EtcdAgentDown: scrapes fail for longer than an agent restart takes'

@@ -147,7 +147,7 @@ final class HealthReportingIT {
                 TIMEOUT,
                 () -> survivor.client().health().cluster(),
                 cluster -> cluster.verdict() == Verdict.UNAVAILABLE
-                        && cluster.reasons().toString().contains(" s ago; now the disruption record")
+                        && cluster.reasons().toString().contains("The disruption record was last read ")
                         && cluster.reasons().toString().contains(crashedAgent.name()));
         assertFalse(survivor.client().gates().passed());
         awaitPrimaryFinding(survivor, "no-quorum");

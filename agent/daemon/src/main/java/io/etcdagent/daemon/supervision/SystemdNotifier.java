@@ -58,9 +58,10 @@ public final class SystemdNotifier {
 
     /**
      * Creates a notifier.
-     *     * @param socket a path, or an abstract socket name prefixed with an at sign
+     *
+     * @param socket a path, or an abstract socket name prefixed with an at sign
      * @param eventLoopGroup an epoll group owned by the caller. If it stalls, nothing is sent, which correctly triggers
-     * the watchdog
+     *     the watchdog
      */
     public SystemdNotifier(String socket, EventLoopGroup eventLoopGroup) {
         this.address = new DomainSocketAddress(socket.startsWith("@") ? "\0" + socket.substring(1) : socket);
