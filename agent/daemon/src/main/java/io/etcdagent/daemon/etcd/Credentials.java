@@ -41,7 +41,7 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
     }
 
     /**
-     * Returns the advice for a denied call, as complete sentences that end in a command.
+     * Returns the advice for a denied call, with commands quoted, because callers may append punctuation.
      *
      * @param errorText etcd's error message
      */
@@ -49,27 +49,29 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
         if (errorText.contains("authentication failed") && login.isPresent()) {
             String user = login.get().user();
             return "The password in " + login.get().passwordFile() + " is wrong for etcd user " + user
-                    + ". Correct the file, or change the password: etcdctl user passwd " + user;
+                    + ". Correct the file, or change the password with 'etcdctl user passwd " + user + "'";
         }
         if (errorText.contains("user name is empty")) {
             return "Authentication is enabled, but the agent has no etcd user. Set ETCD_AGENT_ETCD_USER=" + DEFAULT_USER
-                    + " and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and create the user: "
+                    + " and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and create the user with "
                     + grantCommands(DEFAULT_USER, "");
         }
         String user = user();
         return switch (permission) {
-            case AGENT_KEYS ->
-                "To grant access, run: " + grantCommands(user, login.isPresent() ? "" : " --no-password");
+            case AGENT_KEYS -> "To grant access, run " + grantCommands(user, login.isPresent() ? "" : " --no-password");
             case USER_DATA ->
                 "etcd user " + user + " needs read permission on these keys. Find its roles with 'etcdctl user get "
-                        + user + "', then run: etcdctl role grant-permission ROLE --prefix=true read PREFIX";
-            case ROOT -> "This version of etcd requires the root role: etcdctl user grant-role " + user + " root";
+                        + user + "', then run 'etcdctl role grant-permission ROLE --prefix=true read PREFIX'";
+            case ROOT ->
+                "This version of etcd requires the root role. To grant it, run 'etcdctl user grant-role " + user
+                        + " root'";
         };
     }
 
     private String grantCommands(String user, String option) {
-        return "etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite " + prefix
-                + "/; etcdctl user add " + user + option + "; etcdctl user grant-role " + user + " etcd-agent";
+        return "'etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite "
+                + prefix + "/; etcdctl user add " + user + option + "; etcdctl user grant-role " + user
+                + " etcd-agent'";
     }
 
     private String user() {

@@ -30,7 +30,7 @@ public record EtcdLogin(String user, Path passwordFile) {
         try {
             if (Files.getPosixFilePermissions(passwordFile).contains(PosixFilePermission.OTHERS_READ)) {
                 throw new IOException(passwordFile + ": the password of etcd user " + user
-                        + " must not be world-readable. Run: chmod o-rwx " + passwordFile);
+                        + " must not be world-readable. Run 'chmod o-rwx " + passwordFile + "'");
             }
             String password = Files.readString(passwordFile).lines().findFirst().orElse("");
             if (password.isEmpty()) {

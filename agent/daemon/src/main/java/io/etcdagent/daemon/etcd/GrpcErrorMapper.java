@@ -98,7 +98,6 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         return new EtcdException(kind, withEndpoint(detail), cause);
     }
 
-    /** The remedy comes last, because it ends in a command. */
     private EtcdException permissionDenied(String detail, String remedy, @Nullable Throwable cause) {
         return new EtcdException(Kind.PERMISSION_DENIED, withEndpoint(detail) + ". " + remedy, cause);
     }
@@ -191,7 +190,7 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         if (cause instanceof ConnectTimeoutException) {
             return Optional.of("connection timed out");
         }
-        // Native socket errors and TLS alerts can only be told apart by their messages.
+        // Native socket errors and TLS alerts differ only in their messages.
         String lower = message.toLowerCase(Locale.ROOT);
         int alert = lower.indexOf(TLS_ALERT);
         if (alert >= 0) {

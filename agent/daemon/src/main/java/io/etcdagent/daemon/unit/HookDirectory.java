@@ -47,7 +47,7 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
             }
             return Files.isRegularFile(file) && (mode(file) & EXECUTABLE) != 0
                     ? Optional.empty()
-                    : Optional.of(file + " is not an executable file. For a script, run: chmod 755 " + file);
+                    : Optional.of(file + " is not an executable file. For a script, run 'chmod 755 " + file + "'");
         } catch (NoSuchFileException e) {
             return Optional.of("hook " + name + " not found: " + e.getFile() + " does not exist");
         } catch (AccessDeniedException e) {
@@ -61,11 +61,11 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
         Object owner = Files.getAttribute(path, "unix:uid");
         if (!allowedOwners.contains(owner)) {
             return Optional.of(path + " is owned by UID " + owner
-                    + " instead of root. Review its contents, then run: chown root " + path);
+                    + " instead of root. Review its contents, then run 'chown root " + path + "'");
         }
         if ((mode(path) & GROUP_OR_WORLD_WRITABLE) != 0) {
             return Optional.of(
-                    path + " is group- or world-writable. Review its contents, then run: chmod go-w " + path);
+                    path + " is group- or world-writable. Review its contents, then run 'chmod go-w " + path + "'");
         }
         return Optional.empty();
     }

@@ -109,7 +109,7 @@ public final class SystemdHooks implements Hooks {
             if (isReboot && !isEtcdEnabled()) {
                 // The rescue timer does not survive a reboot.
                 return Optional.of(etcdUnit + " is not enabled, so only the agent would start it after the reboot."
-                        + " Run: systemctl enable " + etcdUnit);
+                        + " Run 'systemctl enable " + etcdUnit + "'");
             }
         } catch (SystemdException e) {
             return Optional.of("cannot determine whether systemd can run the hook: " + e.getMessage());
@@ -118,10 +118,10 @@ public final class SystemdHooks implements Hooks {
             case "loaded" -> Optional.empty();
             case "not-found" ->
                 Optional.of("template unit " + type.templateName()
-                        + " not found. Install it from the etcd-agent package, then run: systemctl daemon-reload");
+                        + " not found. Install it from the etcd-agent package, then run 'systemctl daemon-reload'");
             default ->
-                Optional.of("systemd cannot load " + unit(name) + " (" + loadState + "). See: systemctl status "
-                        + unit(name));
+                Optional.of("systemd cannot load " + unit(name) + " (" + loadState + "). See 'systemctl status "
+                        + unit(name) + "'");
         };
     }
 
@@ -227,7 +227,7 @@ public final class SystemdHooks implements Hooks {
                 startError.addSuppressed(e);
                 return new UnitException(
                         message + ". The hook may still be running, because stopping it failed too: " + e.getMessage()
-                                + ". See: systemctl status " + unit,
+                                + ". See 'systemctl status " + unit + "'",
                         startError);
             }
         }
@@ -301,7 +301,7 @@ public final class SystemdHooks implements Hooks {
             HookState state = state(properties);
             if ((state != HookState.IDLE && state != HookState.FAILED) || properties.hasProcesses(controlGroups)) {
                 throw new UnitException("hook " + name + " still has running processes (" + stopOutcome
-                        + "). See: systemctl status " + unit);
+                        + "). See 'systemctl status " + unit + "'");
             }
         }
     }

@@ -46,7 +46,7 @@ final class SystemdRescueTimer implements RescueTimer {
         }
         if (!"waiting".equals(timerState.get("SubState"))) {
             throw new UnitException("the rescue timer is not armed: " + timer + " is " + timerState.get("ActiveState")
-                    + " (" + timerState.get("SubState") + "). See: systemctl status " + timer);
+                    + " (" + timerState.get("SubState") + "). See 'systemctl status " + timer + "'");
         }
     }
 
@@ -54,7 +54,7 @@ final class SystemdRescueTimer implements RescueTimer {
     private void requireStartsEtcd(String execStart) throws UnitException {
         if (!execStart.contains("start --no-block " + etcdUnit + " ")) {
             throw new UnitException("the rescue timer would not start " + etcdUnit + ": " + service
-                    + " is missing or starts a different unit. See: systemctl cat " + service);
+                    + " is missing or starts a different unit. See 'systemctl cat " + service + "'");
         }
     }
 

@@ -133,14 +133,15 @@ public final class SystemdUnit implements EtcdUnit {
                 throw new UnitException(
                         UnitException.Kind.NOT_FOUND,
                         "systemd has no unit " + unit
-                                + ". Find the unit that runs etcd with: systemctl list-units --all");
+                                + ". Find the unit that runs etcd with 'systemctl list-units --all'");
             case "masked" ->
                 throw new UnitException(
-                        UnitException.Kind.MASKED, unit + " is masked. To unmask it, run: systemctl unmask " + unit);
+                        UnitException.Kind.MASKED,
+                        unit + " is masked. To unmask it, run 'systemctl unmask " + unit + "'");
             default ->
                 throw new UnitException(
                         UnitException.Kind.LOAD_FAILED,
-                        "systemd could not load " + unit + " (" + loadState + "). See: systemctl status " + unit);
+                        "systemd could not load " + unit + " (" + loadState + "). See 'systemctl status " + unit + "'");
         }
     }
 

@@ -89,10 +89,10 @@ class AuthenticationIT {
         return e;
     }
 
-    /** Runs the commands that an error message recommends. */
+    /** Runs the quoted commands that follow the marker in an error message. */
     private static void runSuggestedCommands(EtcdProcess member, String message, String marker, List<String> options) {
         assertTrue(message.contains(marker), message);
-        String commands = message.substring(message.indexOf(marker) + marker.length());
+        String commands = message.substring(message.indexOf(marker) + marker.length(), message.lastIndexOf('\''));
         for (String command : commands.split("; ", -1)) {
             if (command.startsWith("etcdctl ")) {
                 List<String> arguments =
@@ -119,7 +119,7 @@ class AuthenticationIT {
             String message = assertDenied(connection).getMessage();
             assertTrue(message.contains("read of " + KEY + " was refused: etcdserver: user name is empty"), message);
             assertTrue(message.contains("ETCD_AGENT_ETCD_USER=etcd-agent"), message);
-            runSuggestedCommands(member(), message, "create the user: ", AS_ROOT);
+            runSuggestedCommands(member(), message, "create the user with '", AS_ROOT);
         }
         try (TestConnections agent = TestConnections.plain(login("etcd-agent", "secret"))) {
             assertAllCallsSucceed(agent.to(member()));
@@ -139,7 +139,7 @@ class AuthenticationIT {
             String message = assertDenied(agent.to(member())).getMessage();
             // The user exists already.
             runSuggestedCommands(
-                    member(), message.replace("etcdctl user add monitor; ", ""), "To grant access, run: ", AS_ROOT);
+                    member(), message.replace("etcdctl user add monitor; ", ""), "To grant access, run '", AS_ROOT);
 
             assertAllCallsSucceed(agent.to(member()));
         }
@@ -245,7 +245,7 @@ class AuthenticationIT {
 
                 renew(files, node, clock);
                 runSuggestedCommands(
-                        member, assertDenied(agent.to(member)).getMessage(), "To grant access, run: ", asRoot);
+                        member, assertDenied(agent.to(member)).getMessage(), "To grant access, run '", asRoot);
                 assertAllCallsSucceed(agent.to(member));
             }
         }

@@ -30,15 +30,15 @@ class CredentialsTest {
     @Test
     void remedy_rootRequired_grantsRootRole() {
         assertEquals(
-                "This version of etcd requires the root role: etcdctl user grant-role monitor root",
+                "This version of etcd requires the root role. To grant it, run 'etcdctl user grant-role monitor root'",
                 CREDENTIALS.remedy(RequiredPermission.ROOT, "etcdserver: permission denied"));
     }
 
     @Test
     void remedy_agentKeys_grantsConfiguredPrefix() {
         assertEquals(
-                "To grant access, run: etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite"
-                        + " /custom/; etcdctl user add monitor; etcdctl user grant-role monitor etcd-agent",
+                "To grant access, run 'etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite"
+                        + " /custom/; etcdctl user add monitor; etcdctl user grant-role monitor etcd-agent'",
                 CREDENTIALS.remedy(RequiredPermission.AGENT_KEYS, "etcdserver: permission denied"));
     }
 }

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-class DirectBetweenStepsTest {
+class ChildProcessHooksTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
@@ -77,19 +77,19 @@ class DirectBetweenStepsTest {
 
     @Test
     void readNewLines_streamsOutputWhileRunning() throws Exception {
-        scripts.add("upgrade", "echo begun\n" + scripts.awaitMarkerCommand("go") + "\necho through");
+        scripts.add("upgrade", "echo started\n" + scripts.awaitMarkerCommand("go") + "\necho finished");
 
         RunningHook hook = hooks().start("upgrade");
         List<String> lines = new ArrayList<>();
         Await.until("the first line", TIMEOUT, () -> {
             lines.addAll(hook.readNewLines());
-            return lines.equals(List.of("begun"));
+            return lines.equals(List.of("started"));
         });
         assertEquals(Optional.empty(), hook.result());
         Files.createFile(scripts.markerFile("go"));
 
         assertTrue(awaitResult(hook).succeeded());
-        assertEquals(List.of("through"), hook.readNewLines());
+        assertEquals(List.of("finished"), hook.readNewLines());
     }
 
     @Test
@@ -119,14 +119,14 @@ class DirectBetweenStepsTest {
     void findRunning_afterAgentRestart_findsHookButNotExitStatus() throws Exception {
         scripts.add(
                 "upgrade",
-                "echo begun; touch " + scripts.markerFile("runs") + "\n" + scripts.awaitMarkerCommand("go")
+                "echo started; touch " + scripts.markerFile("runs") + "\n" + scripts.awaitMarkerCommand("go")
                         + "\nexit 7");
         hooks().start("upgrade");
         Await.until("the hook starts", TIMEOUT, () -> Files.exists(scripts.markerFile("runs")));
 
         RunningHook recovered = hooks().findRunning("upgrade").orElseThrow();
         assertEquals(Optional.empty(), recovered.result());
-        assertEquals(List.of("begun"), recovered.readNewLines());
+        assertEquals(List.of("started"), recovered.readNewLines());
         Files.createFile(scripts.markerFile("go"));
         HookResult result = awaitResult(recovered);
         assertFalse(result.succeeded(), "only the parent process gets the exit status");
