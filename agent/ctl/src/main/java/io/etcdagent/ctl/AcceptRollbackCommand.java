@@ -34,10 +34,10 @@ final class AcceptRollbackCommand implements Subcommand {
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         AcceptRollbackRequest request = new AcceptRollbackRequest(reason.require("accept-rollback"), force);
-        return ctl.print(ctl.request(agent -> agent.acceptRollback(request)), AcceptRollbackCommand::lines);
+        return ctl.print(ctl.request(agent -> agent.acceptRollback(request)), AcceptRollbackCommand::format);
     }
 
-    private static List<String> lines(AcceptedRollback result) {
+    private static List<String> format(AcceptedRollback result) {
         Notice notice = Notice.of("Accepted cluster " + result.clusterId() + " at revision " + result.revision() + ".")
                 .withDetail("The other agents will accept it within seconds.");
         if (result.abortedRollout() != null) {

@@ -32,10 +32,10 @@ class AlarmsCommand implements Subcommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-        return ctl.print(ctl.agent().alarms(), AlarmsCommand::lines);
+        return ctl.print(ctl.agent().alarms(), AlarmsCommand::format);
     }
 
-    private static List<String> lines(AlarmsView view) {
+    private static List<String> format(AlarmsView view) {
         if (view.alarms().isEmpty()) {
             return List.of("No active alarms.");
         }

@@ -29,10 +29,10 @@ final class AuthCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().users(), UsersCommand::lines);
+            return ctl.print(ctl.agent().users(), UsersCommand::format);
         }
 
-        private static List<String> lines(UsersView view) {
+        private static List<String> format(UsersView view) {
             if (view.users().isEmpty()) {
                 return List.of("No users.");
             }
@@ -52,10 +52,10 @@ final class AuthCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().roles(), RolesCommand::lines);
+            return ctl.print(ctl.agent().roles(), RolesCommand::format);
         }
 
-        private static List<String> lines(RolesView view) {
+        private static List<String> format(RolesView view) {
             if (view.roles().isEmpty()) {
                 return List.of("No roles.");
             }
@@ -74,14 +74,14 @@ final class AuthCommands {
         private static String formatKeyRange(PermissionView permission) {
             byte[] from = Base64.getDecoder().decode(permission.key());
             byte[] end = Base64.getDecoder().decode(permission.rangeEnd());
-            String startKey = KeyFormat.text(from);
+            String startKey = KeyFormat.format(from);
             if (end.length == 0) {
                 return startKey;
             }
             if (end.length == 1 && end[0] == 0) {
                 return Arrays.equals(from, end) ? "all keys" : ">= " + startKey;
             }
-            return isPrefix(from, end) ? startKey + "*" : "[" + startKey + ", " + KeyFormat.text(end) + ")";
+            return isPrefix(from, end) ? startKey + "*" : "[" + startKey + ", " + KeyFormat.format(end) + ")";
         }
 
         /** Returns whether the range covers exactly the keys with the prefix {@code from}. */

@@ -43,10 +43,10 @@ class BackupCommand implements Subcommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-        return ctl.print(ctl.agent().backups(), BackupCommand::lines);
+        return ctl.print(ctl.agent().backups(), BackupCommand::format);
     }
 
-    private static List<String> lines(BackupsView view) {
+    private static List<String> format(BackupsView view) {
         List<String> lines = new ArrayList<>();
         Long interval = view.intervalSeconds();
         if (interval == null) {

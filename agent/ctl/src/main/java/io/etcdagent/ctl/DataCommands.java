@@ -47,7 +47,8 @@ final class DataCommands {
             DataQuery baseQuery =
                     consistency.applyTo(revision.applyTo(DataQuery.all().prefix(prefixBytes)));
             DataQuery query = keysOnly ? baseQuery.keysOnly() : baseQuery;
-            return new KeyPrinter(ctl).keys(KeySource.fromAgent(ctl.agent().keys(query, IDLE_TIMEOUT)), prefixBytes);
+            return new KeyPrinter(ctl)
+                    .printKeys(KeySource.fromAgent(ctl.agent().keys(query, IDLE_TIMEOUT)), prefixBytes);
         }
     }
 
@@ -80,7 +81,7 @@ final class DataCommands {
             byte[] name = key.bytes();
             DataQuery query = consistency.applyTo(revision.applyTo(DataQuery.all()));
             KeySource source = KeySource.fromAgent(ctl.agent().key(name, query, IDLE_TIMEOUT));
-            return new KeyPrinter(ctl).key(source, name, OptionalLong.empty(), value);
+            return new KeyPrinter(ctl).printKey(source, name, OptionalLong.empty(), value);
         }
     }
 
@@ -112,7 +113,7 @@ final class DataCommands {
             byte[] prefixBytes = prefix.bytes();
             DataQuery query = DataQuery.all().prefix(prefixBytes).depth(depth.levels());
             return new KeyPrinter(ctl)
-                    .tables(
+                    .printTables(
                             KeySource.fromAgent(
                                     ctl.agent().tables(consistency.applyTo(revision.applyTo(query)), IDLE_TIMEOUT)),
                             prefixBytes);
@@ -131,7 +132,8 @@ final class DataCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             DataQuery query = consistency.applyTo(DataQuery.all());
-            return new KeyPrinter(ctl).leases(KeySource.fromAgent(ctl.agent().leases(query, IDLE_TIMEOUT)));
+            return new KeyPrinter(ctl)
+                    .printLeases(KeySource.fromAgent(ctl.agent().leases(query, IDLE_TIMEOUT)));
         }
     }
 
@@ -165,7 +167,7 @@ final class DataCommands {
     /** Parses a key or prefix argument, which may contain the escapes of {@link KeyFormat}. */
     static byte[] parseKey(String text) throws CommandException {
         try {
-            return KeyFormat.bytes(text);
+            return KeyFormat.parse(text);
         } catch (IllegalArgumentException e) {
             throw new CommandException(
                     ExitCode.USAGE,

@@ -117,8 +117,9 @@ final class DbCommand {
                 }
                 List<PrefixSizes.Size> tables = sizes.finish();
                 ExitCode code = new KeyPrinter(ctl)
-                        .tables(
-                                toKeySource(result.revision(), tables.stream().map(DbCommand::table), corruptions),
+                        .printTables(
+                                toKeySource(
+                                        result.revision(), tables.stream().map(DbCommand::toTableLine), corruptions),
                                 prefixBytes);
                 if (!ctl.isJson()) {
                     describeOldRevisions(result, tables.get(0).bytes()).forEach(ctl.terminal()::printError);
@@ -141,7 +142,7 @@ final class DbCommand {
                     .sorted(Comparator.comparingLong(MvccStore.Key::olderBytes).reversed())
                     .limit(MAX_KEYS_SHOWN)
                     .filter(key -> key.olderBytes() > 0)
-                    .map(key -> KeyFormat.text(key.name()) + " (" + FileSize.format(key.olderBytes()) + ")")
+                    .map(key -> KeyFormat.format(key.name()) + " (" + FileSize.format(key.olderBytes()) + ")")
                     .collect(Collectors.joining(", "));
             return NoticeLayout.format(
                     Notice.of("Old revisions take an additional " + FileSize.format(bytes) + ". Largest: "
@@ -172,8 +173,8 @@ final class DbCommand {
             OptionalLong requestedRevision = revision.requested();
             return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (result, corruptions) -> {
                 Stream<InspectLine> keys =
-                        result.keys().stream().filter(key -> !key.deleted()).map(DbCommand::key);
-                return new KeyPrinter(ctl).keys(toKeySource(result.revision(), keys, corruptions), prefixBytes);
+                        result.keys().stream().filter(key -> !key.deleted()).map(DbCommand::toKeyLine);
+                return new KeyPrinter(ctl).printKeys(toKeySource(result.revision(), keys, corruptions), prefixBytes);
             });
         }
     }
@@ -207,13 +208,13 @@ final class DbCommand {
                         ? changes.stream().map(change -> InspectLine.of(toEventView(change)))
                         : changes.stream()
                                 .filter(change -> !change.deleted())
-                                .map(change -> InspectLine.of(view(change)));
+                                .map(change -> InspectLine.of(toKeyView(change)));
                 // If the key has changes but no value, its last change was a deletion.
                 OptionalLong deletedAt = changes.isEmpty()
                         ? OptionalLong.empty()
                         : OptionalLong.of(changes.get(0).revision());
                 return new KeyPrinter(ctl)
-                        .key(toKeySource(result.revision(), lines, corruptions), name, deletedAt, value);
+                        .printKey(toKeySource(result.revision(), lines, corruptions), name, deletedAt, value);
             });
         }
     }
@@ -227,8 +228,8 @@ final class DbCommand {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return read(ctl, MvccStore::leases, (result, corruptions) -> {
-                Stream<InspectLine> leases = result.leases().stream().map(DbCommand::lease);
-                return new KeyPrinter(ctl).leases(toKeySource(result.revision(), leases, corruptions));
+                Stream<InspectLine> leases = result.leases().stream().map(DbCommand::toLeaseLine);
+                return new KeyPrinter(ctl).printLeases(toKeySource(result.revision(), leases, corruptions));
             });
         }
     }
@@ -241,10 +242,11 @@ final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return read(ctl, MvccStore::members, (members, corruptions) -> ctl.print(members, DbMembersCommand::lines));
+            return read(
+                    ctl, MvccStore::members, (members, corruptions) -> ctl.print(members, DbMembersCommand::format));
         }
 
-        private static List<String> lines(MvccStore.Members view) {
+        private static List<String> format(MvccStore.Members view) {
             Table table = new Table("ID", "NAME", "ROLE", "PEER URLS", "CLIENT URLS");
             for (StoredMember member : view.members()) {
                 table.addRow(
@@ -256,7 +258,7 @@ final class DbCommand {
             }
             List<String> lines = new ArrayList<>(table.lines());
             if (!view.removed().isEmpty()) {
-                lines.add("Removed:  " + String.join(", ", view.removed()));
+                lines.add("Removed: " + String.join(", ", view.removed()));
             }
             return lines;
         }
@@ -270,10 +272,10 @@ final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return read(ctl, MvccStore::info, (info, corruptions) -> ctl.print(info, DbMetaCommand::lines));
+            return read(ctl, MvccStore::info, (info, corruptions) -> ctl.print(info, DbMetaCommand::format));
         }
 
-        private static List<String> lines(MvccStore.Info info) {
+        private static List<String> format(MvccStore.Info info) {
             List<String> lines = new ArrayList<>();
             lines.add(
                     info.file() + ", " + FileSize.format(info.fileBytes()) + (info.inUse() ? ", in use by etcd" : ""));
@@ -313,12 +315,12 @@ final class DbCommand {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return read(ctl, MvccStore::check, (result, corruptions) -> {
-                ctl.print(result, DbCheckCommand::lines);
+                ctl.print(result, DbCheckCommand::format);
                 return result.valid() ? ExitCode.OK : ExitCode.FAILED;
             });
         }
 
-        private static List<String> lines(BoltCheck.CheckResult result) {
+        private static List<String> format(BoltCheck.CheckResult result) {
             String pages = result.usedPages() + " pages in use, " + result.freePages() + " free; " + result.buckets()
                     + " buckets, " + result.entries() + " entries";
             if (result.valid()) {
@@ -343,7 +345,7 @@ final class DbCommand {
         ExitCode print(T result, CorruptionCollector corruptions) throws AgentException, CommandException;
     }
 
-    private <T> ExitCode read(EtcdAgentCtl ctl, MvccStore.Query<T> reader, ResultPrinter<T> printer)
+    private <T> ExitCode read(EtcdAgentCtl ctl, MvccStore.Query<T> query, ResultPrinter<T> printer)
             throws AgentException, CommandException {
         ctl.agentOptions.requireLocalHost();
         if (!Files.isRegularFile(file) && Files.exists(file)) {
@@ -351,7 +353,7 @@ final class DbCommand {
         }
         MvccStore.QueryResult<T> result;
         try {
-            result = MvccStore.read(file, reader);
+            result = MvccStore.read(file, query);
         } catch (NoSuchFileException e) {
             throw usage(e.getFile() + " does not exist.");
         } catch (AccessDeniedException e) {
@@ -374,11 +376,11 @@ final class DbCommand {
     }
 
     /** Formats the first corruptions of a file, followed by the number of the remaining ones. */
-    private static List<String> formatCorruptions(List<Corruption> first, long count) {
+    private static List<String> formatCorruptions(List<Corruption> corruptions, long count) {
         List<String> lines = new ArrayList<>();
-        first.forEach(corruption -> lines.add("Offset " + corruption.offset() + ": " + corruption.problem()));
-        if (count > first.size()) {
-            lines.add((count - first.size()) + " more not shown");
+        corruptions.forEach(corruption -> lines.add("Offset " + corruption.offset() + ": " + corruption.problem()));
+        if (count > corruptions.size()) {
+            lines.add((count - corruptions.size()) + " more not shown");
         }
         return lines;
     }
@@ -399,7 +401,7 @@ final class DbCommand {
         return LockTable.system().isLocked(file);
     }
 
-    private static InspectLine table(PrefixSizes.Size size) {
+    private static InspectLine toTableLine(PrefixSizes.Size size) {
         return InspectLine.of(new TableView(
                 base64(size.prefix()),
                 size.depth(),
@@ -409,7 +411,7 @@ final class DbCommand {
                 size.folded() == 0 ? null : size.folded()));
     }
 
-    private static InspectLine key(MvccStore.Key key) {
+    private static InspectLine toKeyLine(MvccStore.Key key) {
         return InspectLine.of(new KeyView(
                 base64(key.name()),
                 key.createRevision(),
@@ -425,10 +427,10 @@ final class DbCommand {
                 ? new EventView(
                         EventKind.DELETE,
                         new KeyView(base64(change.key().toByteArray()), 0, change.revision(), 0, null, null, null))
-                : new EventView(EventKind.PUT, view(change));
+                : new EventView(EventKind.PUT, toKeyView(change));
     }
 
-    private static KeyView view(Change change) {
+    private static KeyView toKeyView(Change change) {
         return new KeyView(
                 base64(change.key().toByteArray()),
                 change.createRevision(),
@@ -439,7 +441,7 @@ final class DbCommand {
                 base64(change.value().toByteArray()));
     }
 
-    private static InspectLine lease(MvccStore.Lease lease) {
+    private static InspectLine toLeaseLine(MvccStore.Lease lease) {
         List<String> keys = lease.keys().stream().map(DbCommand::base64).toList();
         return InspectLine.of(new LeaseView(HexFormat.of().toHexDigits(lease.id()), lease.ttl(), null, keys, null));
     }

@@ -23,11 +23,11 @@ final class DiagnoseCommand implements Subcommand {
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         DiagnosisReport report = ctl.agent().diagnosis();
-        ctl.print(report, DiagnoseCommand::lines);
+        ctl.print(report, DiagnoseCommand::format);
         return report.healthy() && report.findings().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private static List<String> lines(DiagnosisReport report) {
+    private static List<String> format(DiagnosisReport report) {
         List<String> lines = new ArrayList<>();
         List<FindingView> findings = report.findings();
         if (findings.isEmpty()) {

@@ -43,10 +43,10 @@ final class FollowUpCommand {
                 if (option.arity().max() == 0) {
                     // Skip flags that were negated, as in --dry-run=false.
                     if (Boolean.TRUE.equals(option.getValue())) {
-                        result.flag(option.longestName());
+                        result.addFlag(option.longestName());
                     }
                 } else {
-                    option.originalStringValues().forEach(value -> result.option(option.longestName(), value));
+                    option.originalStringValues().forEach(value -> result.addOption(option.longestName(), value));
                 }
             }
         }
@@ -74,7 +74,7 @@ final class FollowUpCommand {
             result.arguments.add(new Argument(retry.option(), retry.value()));
         }
         if (result.hasOption(RetryOption.OVERRIDE) && !result.hasOption("--reason")) {
-            result.option("--reason", "TEXT");
+            result.addOption("--reason", "TEXT");
         }
         return Optional.of(result);
     }
@@ -83,13 +83,13 @@ final class FollowUpCommand {
         return parseResult.hasSubcommand() ? leafCommand(parseResult.subcommand()) : parseResult.commandSpec();
     }
 
-    FollowUpCommand flag(String option) {
+    FollowUpCommand addFlag(String option) {
         arguments.add(new Argument(option, null));
         return this;
     }
 
     /** Adds an option, unless its value is null or blank. */
-    FollowUpCommand option(String option, @Nullable String value) {
+    FollowUpCommand addOption(String option, @Nullable String value) {
         if (value != null && !value.isBlank()) {
             arguments.add(new Argument(option, value));
         }

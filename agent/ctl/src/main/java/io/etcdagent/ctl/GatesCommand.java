@@ -21,11 +21,11 @@ final class GatesCommand implements Subcommand {
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         GatesReport report = ctl.agent().gates();
-        ctl.print(report, GatesCommand::lines);
+        ctl.print(report, GatesCommand::format);
         return report.passed() ? ExitCode.OK : ExitCode.REFUSED;
     }
 
-    private static List<String> lines(GatesReport report) {
+    private static List<String> format(GatesReport report) {
         String member = member(report.memberName(), report.memberId());
         Notice notice = Notice.of(member + (report.passed() ? " can be restarted now." : " cannot be restarted now."));
         return NoticeLayout.formatWithAllGates(notice, report.passed() ? Color.GREEN : Color.RED, report.gates());

@@ -28,9 +28,11 @@ import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -61,19 +63,19 @@ final class HealthCommands {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             HealthReport report = ctl.agent().freshHealth();
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
-                ctl.terminal().print(classic(report));
+                ctl.terminal().print(formatClassic(report));
             } else {
-                ctl.print(report, this::lines);
+                ctl.print(report, this::format);
             }
             return ExitCode.of(serviceVerdict(report));
         }
 
-        private List<String> lines(HealthReport report) {
-            List<String> lines = verdicts(report.cluster(), report.node());
-            lines.addAll(maintenance(report.disruption(), report.rollout()));
+        private List<String> format(HealthReport report) {
+            List<String> lines = formatVerdicts(report.cluster(), report.node(), report.disruption());
+            lines.addAll(formatMaintenance(report.disruption(), report.rollout()));
             lines.add("");
-            lines.addAll(members(report.members(), report.cluster().reasons()));
-            lines.addAll(detail ? allChecks(report.checks()) : warnings(unreportedChecks(report)));
+            lines.addAll(formatMembers(report.members(), report.cluster().reasons()));
+            lines.addAll(detail ? formatAllChecks(report.checks()) : formatWarnings(unreportedChecks(report)));
             lines.addAll(nextSteps(report.node(), report.disruption(), report.rollout()));
             return lines;
         }
@@ -92,11 +94,11 @@ final class HealthCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().members(), MembersCommand::lines);
+            return ctl.print(ctl.agent().members(), MembersCommand::format);
         }
 
-        private static List<String> lines(MembersView view) {
-            List<String> lines = new ArrayList<>(members(view.members(), List.of()));
+        private static List<String> format(MembersView view) {
+            List<String> lines = new ArrayList<>(formatMembers(view.members(), List.of()));
             if (view.stale()) {
                 lines.add(Color.YELLOW.apply("Warning: ") + "This list is "
                         + duration(Duration.ofMillis(view.ageMillis()))
@@ -117,11 +119,11 @@ final class HealthCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().node(), StatusCommand::lines);
+            return ctl.print(ctl.agent().node(), StatusCommand::format);
         }
 
-        private static List<String> lines(NodeView view) {
-            List<String> lines = verdicts(view.cluster(), view.node());
+        private static List<String> format(NodeView view) {
+            List<String> lines = formatVerdicts(view.cluster(), view.node(), view.disruption());
             lines.add("Agent version " + view.node().agentVersion());
             OperationView operation = view.operation();
             if (operation != null) {
@@ -129,12 +131,17 @@ final class HealthCommands {
                         + operation.state().wireName());
                 lines.add("  Phase " + operation.phase().wireName() + prefixed(": ", operation.message()));
             }
-            lines.addAll(maintenance(view.disruption(), view.rollout()));
-            String warning = view.coordinationWarning();
-            if (warning != null && !warning.isEmpty()) {
+            String warning = Objects.requireNonNullElse(view.coordinationWarning(), "");
+            DisruptionView disruption = view.disruption();
+            if (disruption != null && warning.contains(disruption.operation())) {
+                // The warning already describes the disruption.
+                disruption = null;
+            }
+            lines.addAll(formatMaintenance(disruption, view.rollout()));
+            if (!warning.isEmpty()) {
                 lines.add(Color.YELLOW.apply("Warning: ") + warning);
             }
-            lines.addAll(nextSteps(view.node(), view.disruption(), view.rollout()));
+            lines.addAll(nextSteps(view.node(), disruption, view.rollout()));
             return lines;
         }
     }
@@ -147,15 +154,19 @@ final class HealthCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().agents(), AgentsCommand::lines);
+            return ctl.print(ctl.agent().agents(), AgentsCommand::format);
         }
 
-        private static List<String> lines(AgentsView view) {
+        private static List<String> format(AgentsView view) {
             if (view.agents().isEmpty()) {
                 return List.of("No agents are registered.");
             }
             Table table = new Table("MEMBER", "NAME", "HOST", "AGENT", "SINCE");
-            for (AgentView agent : view.agents()) {
+            // Use the numeric order of member IDs, as the member list does.
+            Comparator<AgentView> byMemberId = Comparator.comparing(
+                    AgentView::memberId,
+                    Comparator.comparingInt(String::length).thenComparing(Comparator.naturalOrder()));
+            for (AgentView agent : view.agents().stream().sorted(byMemberId).toList()) {
                 table.addRow(agent.memberId(), agent.memberName(), agent.host(), agent.agentVersion(), agent.since());
             }
             return table.lines();
@@ -173,28 +184,41 @@ final class HealthCommands {
     }
 
     /** Formats the cluster and node verdicts, worse first. A reason that applies to both is printed once. */
-    private static List<String> verdicts(ClusterHealth cluster, NodeHealth node) {
+    private static List<String> formatVerdicts(
+            ClusterHealth clusterHealth, NodeHealth node, @Nullable DisruptionView disruption) {
+        ClusterHealth cluster = omitMaintenanceReason(clusterHealth, disruption);
         Set<String> printed = new HashSet<>();
         List<String> lines = new ArrayList<>();
         if (HealthReport.isNodeWorse(cluster, node)) {
-            lines.addAll(node(node, printed));
-            lines.addAll(cluster(cluster, printed));
+            lines.addAll(formatNode(node, printed));
+            lines.addAll(formatCluster(cluster, printed));
         } else {
-            lines.addAll(cluster(cluster, printed));
-            lines.addAll(node(node, printed));
+            lines.addAll(formatCluster(cluster, printed));
+            lines.addAll(formatNode(node, printed));
         }
         return lines;
     }
 
-    private static List<String> cluster(ClusterHealth cluster, Set<String> printed) {
-        return verdict("Cluster" + prefixed(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printed);
+    /** Omits the reason that describes a stop or a reboot lock, which is printed separately, unless it is the only reason. */
+    private static ClusterHealth omitMaintenanceReason(ClusterHealth cluster, @Nullable DisruptionView disruption) {
+        if (disruption == null || !disruption.kind().needsExplicitStart()) {
+            return cluster;
+        }
+        List<String> reasons = cluster.reasons().stream()
+                .filter(reason -> !reason.contains(disruption.operation()))
+                .toList();
+        return reasons.isEmpty() ? cluster : new ClusterHealth(cluster.id(), cluster.verdict(), reasons);
     }
 
-    private static List<String> node(NodeHealth node, Set<String> printed) {
+    private static List<String> formatCluster(ClusterHealth cluster, Set<String> printed) {
+        return formatVerdict("Cluster" + prefixed(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printed);
+    }
+
+    private static List<String> formatNode(NodeHealth node, Set<String> printed) {
         String id = node.memberId();
         String subject = "Member " + member(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
-        List<String> lines = verdict(subject, node.verdict(), node.reasons(), printed);
-        lines.add(unit(node.unit()));
+        List<String> lines = formatVerdict(subject, node.verdict(), node.reasons(), printed);
+        lines.add(formatUnit(node.unit()));
         ExternalChange externalChange = node.externalChange();
         if (externalChange != null) {
             lines.add(Color.YELLOW.apply("Note: ") + externalChange.message() + " (detected at "
@@ -203,7 +227,8 @@ final class HealthCommands {
         return lines;
     }
 
-    private static List<String> verdict(String subject, Verdict verdict, List<String> reasons, Set<String> printed) {
+    private static List<String> formatVerdict(
+            String subject, Verdict verdict, List<String> reasons, Set<String> printed) {
         Color color = switch (verdict) {
             case HEALTHY -> Color.GREEN;
             case DEGRADED -> Color.YELLOW;
@@ -223,7 +248,7 @@ final class HealthCommands {
         return lines;
     }
 
-    private static String unit(UnitView unit) {
+    private static String formatUnit(UnitView unit) {
         return "Unit " + unit.name() + " is " + unit.activeState()
                 + (unit.subState().isEmpty() ? "" : " (" + unit.subState() + ')')
                 + prefixed(" since ", unit.since())
@@ -246,19 +271,19 @@ final class HealthCommands {
         return NoticeLayout.nextSteps(steps);
     }
     /** Formats the disruption record and the active rollout, if any. */
-    private static List<String> maintenance(@Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
+    private static List<String> formatMaintenance(@Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
         List<String> lines = new ArrayList<>();
         if (disruption != null) {
-            lines.addAll(LockCommands.disruption(disruption));
+            lines.addAll(LockCommands.formatDisruption(disruption));
         }
         if (rollout != null) {
-            lines.addAll(RolloutText.summary(rollout));
+            lines.addAll(RolloutFormatter.formatSummary(rollout));
         }
         return lines;
     }
 
     /** Formats a table of the members, followed by those of their errors that are not in {@code printedReasons}. */
-    private static List<String> members(List<MemberHealth> members, List<String> printedReasons) {
+    private static List<String> formatMembers(List<MemberHealth> members, List<String> printedReasons) {
         if (members.isEmpty()) {
             return List.of("No member list is available.");
         }
@@ -308,7 +333,7 @@ final class HealthCommands {
     }
 
     /** Formats the checks in a warning or critical state. A check without a result is not a warning. */
-    private static List<String> warnings(List<CheckView> checks) {
+    private static List<String> formatWarnings(List<CheckView> checks) {
         return formatChecks(
                 checks.stream()
                         .filter(check -> check.state() == CheckState.WARNING || check.state() == CheckState.CRITICAL)
@@ -316,7 +341,7 @@ final class HealthCommands {
                 false);
     }
 
-    private static List<String> allChecks(List<CheckView> checks) {
+    private static List<String> formatAllChecks(List<CheckView> checks) {
         return checks.isEmpty() ? List.of("", "No checks are enabled.") : formatChecks(checks, true);
     }
 
@@ -380,7 +405,7 @@ final class HealthCommands {
      * etcdctl/ctlv2/command/cluster_health.go}). Unlike in the original, {@code unavailable} in the last line means
      * that quorum is lost, not that every member is unhealthy.
      */
-    private static List<String> classic(HealthReport report) {
+    private static List<String> formatClassic(HealthReport report) {
         if (report.members().isEmpty()) {
             return List.of("cluster may be unhealthy: failed to list members");
         }

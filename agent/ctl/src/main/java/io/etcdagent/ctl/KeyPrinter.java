@@ -49,20 +49,21 @@ final class KeyPrinter {
         this.terminal = ctl.terminal();
     }
 
-    ExitCode keys(KeySource source, byte[] prefix) throws AgentException, CommandException {
+    ExitCode printKeys(KeySource source, byte[] prefix) throws AgentException, CommandException {
         if (!ctl.isJson()) {
-            terminal.line(Color.BOLD.apply(row("KEY", "MODIFIED", "CREATED", "VERSION", "LEASE", "SIZE")));
+            terminal.printBuffered(
+                    Color.BOLD.apply(formatRow("KEY", "MODIFIED", "CREATED", "VERSION", "LEASE", "SIZE")));
         }
         boolean hasRows = print(source, line -> {
             KeyView key = line.key();
             if (key != null) {
-                terminal.line(row(
-                        text(key.name()),
+                terminal.printBuffered(formatRow(
+                        formatKey(key.name()),
                         Long.toString(key.modRevision()),
                         Long.toString(key.createRevision()),
                         Long.toString(key.version()),
                         key.lease() == null ? "-" : key.lease(),
-                        valueSize(key)));
+                        formatValueSize(key)));
             }
         });
         if (!hasRows) {
@@ -72,7 +73,7 @@ final class KeyPrinter {
     }
 
     /** Formats a row with fixed column widths, because millions of keys cannot be buffered to measure them. */
-    private static String row(String key, String... fields) {
+    private static String formatRow(String key, String... fields) {
         StringBuilder line = new StringBuilder(128);
         for (int i = 0; i < COLUMN_WIDTHS.length; i++) {
             line.append(" ".repeat(Math.max(0, COLUMN_WIDTHS[i] - fields[i].length())))
@@ -87,13 +88,13 @@ final class KeyPrinter {
      *
      * @param deletedAt the revision at which the key was deleted, reported if the key does not exist
      */
-    ExitCode key(KeySource source, byte[] name, OptionalLong deletedAt, ValueOptions options)
+    ExitCode printKey(KeySource source, byte[] name, OptionalLong deletedAt, ValueOptions options)
             throws AgentException, CommandException {
         // Buffer the response, because it may turn out to be truncated.
         List<InspectLine> lines = new ArrayList<>();
         if (!print(source, lines::add)) {
-            Notice notice = Notice.of("Key " + KeyFormat.text(name) + " does not exist at revision "
-                    + source.head().revision() + ".");
+            Notice notice = Notice.of("Key " + KeyFormat.format(name) + " does not exist at revision "
+                    + source.header().revision() + ".");
             if (deletedAt.isPresent()) {
                 notice = notice.withDetail("The key was deleted at revision " + deletedAt.getAsLong()
                         + ". Add --history to see its changes.");
@@ -108,32 +109,32 @@ final class KeyPrinter {
             }
             if (event != null && event.kind() == EventKind.DELETE) {
                 if (!options.raw) {
-                    terminal.line("deleted at revision " + key.modRevision());
+                    terminal.printBuffered("deleted at revision " + key.modRevision());
                 }
             } else if (key.size() == null) {
                 throw new CommandException(
                         ExitCode.FAILED,
                         Notice.of("The value exceeds the agent's size limit. Use etcdctl get instead."));
             } else if (options.raw) {
-                byte[] value = value(key);
+                byte[] value = decodeValue(key);
                 terminal.out().write(value, 0, value.length);
             } else {
-                terminal.print(details(key, options.full));
+                terminal.print(formatDetails(key, options.full));
             }
         }
         return ExitCode.OK;
     }
 
-    private static List<String> details(KeyView key, boolean full) {
+    private static List<String> formatDetails(KeyView key, boolean full) {
         List<String> lines = new ArrayList<>();
-        lines.add(Color.BOLD.apply(text(key.name())));
+        lines.add(Color.BOLD.apply(formatKey(key.name())));
         lines.add("  modified at revision " + key.modRevision() + ", created at " + key.createRevision() + ", version "
                 + key.version() + prefixed(", lease ", key.lease()));
-        byte[] value = value(key);
+        byte[] value = decodeValue(key);
         KubernetesObject.of(value).ifPresent(object -> lines.add("  Kubernetes " + describe(object)));
-        lines.add("  value (" + valueSize(key) + " bytes):");
+        lines.add("  value (" + formatValueSize(key) + " bytes):");
         boolean complete = full || value.length <= MAX_VALUE_BYTES_SHOWN;
-        lines.add(KeyFormat.text(complete ? value : Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)));
+        lines.add(KeyFormat.format(complete ? value : Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)));
         if (!complete) {
             lines.add("  (truncated to " + MAX_VALUE_BYTES_SHOWN + " bytes; add --full to see the entire value)");
         }
@@ -141,7 +142,7 @@ final class KeyPrinter {
     }
 
     /** Prints the sizes of prefixes as a tree. */
-    ExitCode tables(KeySource source, byte[] prefix) throws AgentException, CommandException {
+    ExitCode printTables(KeySource source, byte[] prefix) throws AgentException, CommandException {
         Table table = new Table("KEYS", "BYTES", "MODIFIED", "PREFIX");
         long[] keys = {0};
         print(source, line -> {
@@ -152,7 +153,7 @@ final class KeyPrinter {
                         view.keys(),
                         FileSize.format(view.bytes()),
                         view.maxModRevision() == 0 ? "" : view.maxModRevision(),
-                        ". ".repeat(view.depth()) + name(view));
+                        ". ".repeat(view.depth()) + formatPrefix(view));
             }
         });
         if (!ctl.isJson()) {
@@ -164,32 +165,33 @@ final class KeyPrinter {
         return ExitCode.OK;
     }
 
-    private static String name(TableView table) {
-        String prefix = text(table.prefix());
+    private static String formatPrefix(TableView table) {
+        String prefix = formatKey(table.prefix());
         String name = table.depth() == 0 && prefix.isEmpty() ? "(all keys)" : prefix;
         return table.mergedTables() == null ? name : table.mergedTables() + " smaller prefixes in " + name;
     }
 
     /** Prints a limited number of leases with their keys, followed by the totals. */
-    ExitCode leases(KeySource source) throws AgentException, CommandException {
+    ExitCode printLeases(KeySource source) throws AgentException, CommandException {
         if (!ctl.isJson()) {
-            terminal.line(Color.BOLD.apply(LEASE_ROW_FORMAT.formatted("LEASE", "GRANTED", "REMAINING", "KEYS")));
+            terminal.printBuffered(
+                    Color.BOLD.apply(LEASE_ROW_FORMAT.formatted("LEASE", "GRANTED", "REMAINING", "KEYS")));
         }
         LeaseCounts counts = new LeaseCounts();
         print(source, line -> {
             LeaseView lease = line.lease();
             if (lease != null && counts.add(lease)) {
-                terminal.line(LEASE_ROW_FORMAT
+                terminal.printBuffered(LEASE_ROW_FORMAT
                         .formatted(
                                 lease.id(),
                                 formatSeconds(lease.grantedSeconds()),
                                 formatSeconds(lease.remainingSeconds()),
-                                keys(lease))
+                                formatLeaseKeys(lease))
                         .stripTrailing());
             }
         });
         if (!ctl.isJson()) {
-            terminal.line(counts.summary());
+            terminal.printBuffered(counts.summary());
         }
         return ExitCode.OK;
     }
@@ -222,13 +224,16 @@ final class KeyPrinter {
         return seconds == null ? "?" : duration(Duration.ofSeconds(seconds));
     }
 
-    private static String keys(LeaseView lease) {
+    private static String formatLeaseKeys(LeaseView lease) {
         List<String> keys = lease.keys();
         if (keys == null) {
             return "(" + lease.error() + ")";
         }
         int omitted = Math.max(0, keys.size() - MAX_LEASE_KEYS_SHOWN);
-        return keys.stream().limit(MAX_LEASE_KEYS_SHOWN).map(KeyPrinter::text).collect(Collectors.joining(" "))
+        return keys.stream()
+                        .limit(MAX_LEASE_KEYS_SHOWN)
+                        .map(KeyPrinter::formatKey)
+                        .collect(Collectors.joining(" "))
                 + (omitted == 0 ? "" : " and " + omitted + " more");
     }
 
@@ -243,8 +248,8 @@ final class KeyPrinter {
             source.warning().ifPresent(terminal::printError);
             Consumer<InspectLine> printer = textPrinter;
             if (ctl.isJson()) {
-                printer = line -> terminal.line(ctl.toJsonLine(line));
-                printer.accept(InspectLine.of(source.head()));
+                printer = line -> terminal.printBuffered(ctl.toJsonLine(line));
+                printer.accept(InspectLine.of(source.header()));
             }
             boolean hasRows = false;
             InspectLine line = source.lines().next();
@@ -264,22 +269,22 @@ final class KeyPrinter {
     /** Reports an empty result explicitly, because a header without rows could be mistaken for truncated output. */
     private void reportNoKeys(byte[] prefix, KeySource source) {
         if (!ctl.isJson()) {
-            terminal.printError("No keys" + (prefix.length == 0 ? "" : " with prefix " + KeyFormat.text(prefix))
-                    + " at revision " + source.head().revision() + ".");
+            terminal.printError("No keys" + (prefix.length == 0 ? "" : " with prefix " + KeyFormat.format(prefix))
+                    + " at revision " + source.header().revision() + ".");
         }
     }
 
-    private static String valueSize(KeyView key) {
+    private static String formatValueSize(KeyView key) {
         return key.size() == null ? "?" : key.size().toString();
     }
 
     /** Formats a base64-encoded key or prefix. */
-    static String text(String base64) {
-        return KeyFormat.text(Base64.getDecoder().decode(base64));
+    static String formatKey(String base64) {
+        return KeyFormat.format(Base64.getDecoder().decode(base64));
     }
 
     /** Decodes the value, which the agent may have truncated or omitted. */
-    static byte[] value(KeyView key) {
+    static byte[] decodeValue(KeyView key) {
         String value = key.value();
         return value == null ? new byte[0] : Base64.getDecoder().decode(value);
     }

@@ -16,7 +16,7 @@ import java.util.stream.Stream;
  *
  * @param warning printed to standard error, because the data may be redirected
  */
-record KeySource(InspectHeader head, Optional<String> warning, LineReader lines, Runnable onClose)
+record KeySource(InspectHeader header, Optional<String> warning, LineReader lines, Runnable onClose)
         implements AutoCloseable {
 
     @FunctionalInterface
@@ -27,13 +27,13 @@ record KeySource(InspectHeader head, Optional<String> warning, LineReader lines,
     }
 
     static KeySource fromAgent(DataStream response) {
-        InspectHeader head = response.header();
-        Optional<String> staleWarning = head.stale()
-                ? Optional.of("Warning: Read from member " + head.memberId()
-                        + (head.revision() == 0 ? "" : " at revision " + head.revision())
+        InspectHeader header = response.header();
+        Optional<String> staleWarning = header.stale()
+                ? Optional.of("Warning: Read from member " + header.memberId()
+                        + (header.revision() == 0 ? "" : " at revision " + header.revision())
                         + " without quorum confirmation. The data may be stale.")
                 : Optional.empty();
-        return new KeySource(head, staleWarning, response::next, response::close);
+        return new KeySource(header, staleWarning, response::next, response::close);
     }
 
     /**

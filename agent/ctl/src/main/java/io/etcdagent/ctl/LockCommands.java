@@ -40,7 +40,7 @@ final class LockCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().lock(), LockCommands::lines);
+            return ctl.print(ctl.agent().lock(), LockCommands::format);
         }
     }
 
@@ -78,7 +78,7 @@ final class LockCommands {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
             if (operation == null) {
                 LockView lock = ctl.agent().lock();
-                ctl.print(lock, UnlockCommand::describeOptions);
+                ctl.print(lock, UnlockCommand::formatUnlockOptions);
                 return lock.disruption() == null ? ExitCode.OK : ExitCode.USAGE;
             }
             UnlockRequest request = new UnlockRequest(operation, reason.require("unlock"), force);
@@ -89,7 +89,7 @@ final class LockCommands {
             return ctl.print(ctl.request(agent -> agent.unlock(request)), lock -> {
                 List<String> lines = new ArrayList<>();
                 lines.add(Color.GREEN.apply("Removed the disruption record of operation " + request.operation() + "."));
-                lines.addAll(lines(lock));
+                lines.addAll(format(lock));
                 return lines;
             });
         }
@@ -97,13 +97,13 @@ final class LockCommands {
         private static boolean confirmRemoval(EtcdAgentCtl ctl, String operation)
                 throws AgentException, CommandException, IOException {
             Terminal terminal = ctl.terminal();
-            disruption(ctl.agent().lock()).forEach(terminal::printError);
+            formatDisruption(ctl.agent().lock()).forEach(terminal::printError);
             Optional<String> input = terminal.prompt(
                     "If that host is still running, two members could go down at once. Type the operation ID to remove the record:");
             return input.isPresent() && input.get().equals(operation);
         }
 
-        private static List<String> describeOptions(LockView lock) {
+        private static List<String> formatUnlockOptions(LockView lock) {
             DisruptionView record = lock.disruption();
             if (record == null) {
                 return List.of("Nothing to unlock: there is no disruption record.");
@@ -120,13 +120,13 @@ final class LockCommands {
                     "If the member is healthy but the record remains, on " + host, unlock + " --reason TEXT"));
             steps.add(new NextStep(
                     "If " + host + " is permanently lost, on any node", unlock + " --force --reason TEXT"));
-            List<String> lines = new ArrayList<>(disruption(record));
+            List<String> lines = new ArrayList<>(formatDisruption(record));
             lines.addAll(NoticeLayout.nextSteps(steps));
             return lines;
         }
     }
 
-    private static List<String> lines(LockView lock) {
+    private static List<String> format(LockView lock) {
         List<String> lines = new ArrayList<>();
         HolderView holder = lock.holder();
         if (holder == null) {
@@ -139,7 +139,7 @@ final class LockCommands {
         for (HolderView waiter : lock.queue()) {
             lines.add("  Waiting (" + position++ + "): " + describe(waiter));
         }
-        lines.addAll(disruption(lock));
+        lines.addAll(formatDisruption(lock));
         DisruptionView record = lock.disruption();
         if (record != null) {
             lines.addAll(NoticeLayout.nextSteps(releaseSteps(record)));
@@ -151,15 +151,15 @@ final class LockCommands {
         return holder.description() + prefixed(", operation ", holder.operation());
     }
 
-    private static List<String> disruption(LockView lock) {
+    private static List<String> formatDisruption(LockView lock) {
         DisruptionView disruption = lock.disruption();
-        return disruption == null ? List.of("No member is under maintenance.") : disruption(disruption);
+        return disruption == null ? List.of("No member is under maintenance.") : formatDisruption(disruption);
     }
 
     /**
      * Formats a disruption record. The record is written before etcd is stopped and removed after etcd is back, so only a completed stop implies that the member is down.
      */
-    static List<String> disruption(DisruptionView record) {
+    static List<String> formatDisruption(DisruptionView record) {
         String state = switch (record.kind()) {
             case STOP ->
                 record.phase() == Phase.HOOK ? "is stopped for maintenance" : "is being stopped for maintenance";

@@ -153,14 +153,15 @@ public final class Main {
     }
 
     private CommandLine commandLine(Collection<String> names) {
-        CommandLine line = new CommandLine(ctl);
+        CommandLine commandLine = new CommandLine(ctl);
         COMMANDS.forEach((name, command) -> {
             if (names.contains(name)) {
-                line.addSubcommand(name, command.get());
+                commandLine.addSubcommand(name, command.get());
             }
         });
-        shortenHelp(line);
-        return line.registerConverter(Duration.class, Main::parseDuration)
+        shortenHelp(commandLine);
+        return commandLine
+                .registerConverter(Duration.class, Main::parseDuration)
                 .setCaseInsensitiveEnumValuesAllowed(true)
                 .setOut(new PrintWriter(ctl.terminal().out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(ctl.terminal().err(), true, StandardCharsets.UTF_8))
@@ -169,15 +170,15 @@ public final class Main {
     }
 
     /** Lists the global options only in the top-level help, and groups the commands there. */
-    private static void shortenHelp(CommandLine line) {
-        Set<String> sharedOptions = line.getCommandSpec().optionsMap().keySet();
-        Map<String, IHelpSectionRenderer> sections = new HashMap<>(line.getHelpSectionMap());
+    private static void shortenHelp(CommandLine commandLine) {
+        Set<String> sharedOptions = commandLine.getCommandSpec().optionsMap().keySet();
+        Map<String, IHelpSectionRenderer> sections = new HashMap<>(commandLine.getHelpSectionMap());
         sections.remove(SECTION_KEY_OPTION_LIST_HEADING);
         sections.put(SECTION_KEY_OPTION_LIST, help -> commandOptions(help, sharedOptions));
         sections.put(SECTION_KEY_FOOTER_HEADING, help -> "\nExamples:\n");
-        line.getSubcommands().values().forEach(command -> command.setHelpSectionMap(sections));
-        line.getHelpSectionMap().remove(SECTION_KEY_COMMAND_LIST_HEADING);
-        line.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, Main::groupedCommands);
+        commandLine.getSubcommands().values().forEach(command -> command.setHelpSectionMap(sections));
+        commandLine.getHelpSectionMap().remove(SECTION_KEY_COMMAND_LIST_HEADING);
+        commandLine.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, Main::groupedCommands);
     }
 
     private static String commandOptions(Help help, Set<String> sharedOptions) {
@@ -228,9 +229,9 @@ public final class Main {
         }
         ctl.setParseResult(parseResult);
         List<CommandLine> path = parseResult.asCommandLineList();
-        CommandLine line = path.get(path.size() - 1);
-        if (!(line.getCommand() instanceof Subcommand command)) {
-            throw new ParameterException(line, "Missing required subcommand");
+        CommandLine commandLine = path.get(path.size() - 1);
+        if (!(commandLine.getCommand() instanceof Subcommand command)) {
+            throw new ParameterException(commandLine, "Missing required subcommand");
         }
         try {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC && !(command instanceof HealthCommand)) {
@@ -238,7 +239,7 @@ public final class Main {
             }
             return command.run(ctl).code();
         } catch (CommandException e) {
-            return report(e, line).code();
+            return report(e, commandLine).code();
         } catch (AgentException e) {
             return report(e, command).code();
         } catch (Exception e) {
@@ -253,26 +254,35 @@ public final class Main {
     }
 
     private int report(ParameterException e) {
-        CommandLine line = e.getCommandLine();
-        Set<String> subcommands = line.getSubcommands().keySet();
+        CommandLine commandLine = e.getCommandLine();
+        Set<String> subcommands = commandLine.getSubcommands().keySet();
         Notice notice = Notice.of(String.valueOf(e.getMessage()));
         if (e instanceof UnmatchedArgumentException unmatched) {
-            if (line.getParent() != null && !subcommands.isEmpty() && !unmatched.isUnknownOption()) {
-                notice = Notice.of("Unknown subcommand '"
-                        + unmatched.getUnmatched().get(0) + "'. Valid subcommands: " + String.join(", ", subcommands));
-            } else if (!unmatched.getSuggestions().isEmpty()) {
-                notice = notice.withDetail("Possible matches: " + String.join(", ", unmatched.getSuggestions()));
+            String argument = "'" + unmatched.getUnmatched().get(0) + "'";
+            List<String> suggestions = unmatched.getSuggestions();
+            if (unmatched.isUnknownOption()) {
+                notice = Notice.of("Unknown option: " + argument);
+            } else if (commandLine.getParent() == null) {
+                notice = Notice.of("Unknown command: " + argument);
+            } else if (subcommands.isEmpty()) {
+                notice = Notice.of("Unexpected argument: " + argument);
+            } else {
+                notice = Notice.of("Unknown subcommand: " + argument);
+                suggestions = List.copyOf(subcommands);
+            }
+            if (!suggestions.isEmpty()) {
+                notice = notice.withDetail("Possible matches: " + String.join(", ", suggestions));
             }
         }
-        printError(withHelpStep(notice, line));
+        printError(withHelpStep(notice, commandLine));
         return ExitCode.USAGE.code();
     }
 
-    private ExitCode report(CommandException e, CommandLine line) {
+    private ExitCode report(CommandException e, CommandLine commandLine) {
         switch (e.exitCode()) {
             case OK -> {}
             case REFUSED -> printRefusal(e.notice(), e.gates());
-            case USAGE -> printError(e.notice().next().isEmpty() ? withHelpStep(e.notice(), line) : e.notice());
+            case USAGE -> printError(e.notice().next().isEmpty() ? withHelpStep(e.notice(), commandLine) : e.notice());
             default -> printError(e.notice());
         }
         return e.exitCode();
@@ -310,8 +320,8 @@ public final class Main {
                         "Check the socket or address, and that etcd-agent and etcd-agentctl have the same version.");
     }
 
-    private static Notice withHelpStep(Notice notice, CommandLine line) {
-        return notice.withNext("For usage, see", line.getCommandSpec().qualifiedName() + " --help");
+    private static Notice withHelpStep(Notice notice, CommandLine commandLine) {
+        return notice.withNext("For usage, see", commandLine.getCommandSpec().qualifiedName() + " --help");
     }
 
     private void printRefusal(Notice notice, List<GateView> gates) {

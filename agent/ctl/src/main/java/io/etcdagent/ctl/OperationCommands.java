@@ -107,8 +107,8 @@ final class OperationCommands {
     @Command(
             name = "stop",
             description = {
-                "Stop the local member for maintenance, until you run start",
-                "Meanwhile, no agent stops another member, and etcd-agentctl health shows the --reason on all nodes."
+                "Stop the local member for maintenance",
+                "Until you run start, no agent stops another member, and etcd-agentctl health shows the --reason on all nodes."
                         + " If the host reboots, etcd may start automatically, but you must still run start before"
                         + " another member can be restarted.",
                 "Before replacing the disk, run systemctl disable etcd, so that a reboot does not start etcd without"
@@ -205,7 +205,7 @@ final class OperationCommands {
             return ctl.print(currentRecord.get(), record -> {
                 List<String> lines = new ArrayList<>();
                 lines.add(Color.GREEN.apply("This host already holds the reboot lock and can be rebooted now."));
-                lines.addAll(LockCommands.disruption(record));
+                lines.addAll(LockCommands.formatDisruption(record));
                 lines.addAll(NoticeLayout.nextSteps(LockCommands.releaseSteps(record)));
                 return lines;
             });
@@ -426,10 +426,10 @@ final class OperationCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().operations(), OperationsCommand::lines);
+            return ctl.print(ctl.agent().operations(), OperationsCommand::format);
         }
 
-        private static List<String> lines(OperationsView view) {
+        private static List<String> format(OperationsView view) {
             if (view.operations().isEmpty()) {
                 return List.of("No operations have run on this node.");
             }

@@ -72,7 +72,7 @@ final class RolloutCommands {
                 names = "--window",
                 paramLabel = "WINDOW",
                 description =
-                        "Restart members only during this maintenance window: '02:00-05:00' (daily, local time) or 'Sat"
+                        "Restart members only during this maintenance window: '02:00-05:00' (daily, local time) or%n'Sat"
                                 + " 02:00-05:00 UTC'. Remaining members wait for the next window")
         private @Nullable String window;
 
@@ -103,7 +103,7 @@ final class RolloutCommands {
                     .withReason(reason.text())
                     .withHook(hook.name())
                     .withSettleSeconds(settle.seconds())
-                    .withMembers(members())
+                    .withMembers(parseMembers())
                     .withIfVersionOlderThan(ifVersionOlderThan)
                     .withFailureBudget(failureBudget)
                     .withDryRun(dryRun)
@@ -112,7 +112,7 @@ final class RolloutCommands {
         }
 
         /** Returns the selected members, or null for all members. */
-        private @Nullable List<String> members() throws CommandException {
+        private @Nullable List<String> parseMembers() throws CommandException {
             if (members == null) {
                 return null;
             }
@@ -236,12 +236,12 @@ final class RolloutCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().rollouts(), history -> RolloutText.history(history, ctl.now()));
+            return ctl.print(ctl.agent().rollouts(), history -> RolloutFormatter.formatHistory(history, ctl.now()));
         }
     }
 
     private static ExitCode show(EtcdAgentCtl ctl, RolloutView rollout) {
-        return ctl.print(rollout, view -> RolloutText.lines(view, ctl.now()));
+        return ctl.print(rollout, view -> RolloutFormatter.format(view, ctl.now()));
     }
 
     /**
@@ -251,28 +251,28 @@ final class RolloutCommands {
     static ExitCode start(EtcdAgentCtl ctl, RolloutRequest request, boolean confirmed, boolean detach)
             throws AgentException, CommandException, IOException, InterruptedException {
         if (request.dryRun()) {
-            return plan(ctl, request);
+            return showPlan(ctl, request);
         }
         if (!confirmed) {
             ctl.requireInteractive();
-            if (plan(ctl, request.withDryRun(true)) != ExitCode.OK) {
+            if (showPlan(ctl, request.withDryRun(true)) != ExitCode.OK) {
                 return ExitCode.REFUSED;
             }
             if (!ctl.terminal().confirm("Start the rollout?")) {
                 return ctl.reportNotConfirmed();
             }
         }
-        RolloutView started = request(ctl, request);
+        RolloutView started = submit(ctl, request);
         return detach ? show(ctl, started) : watch(ctl, started);
     }
 
-    private static ExitCode plan(EtcdAgentCtl ctl, RolloutRequest request) throws AgentException, CommandException {
-        RolloutView plan = request(ctl, request);
+    private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutRequest request) throws AgentException, CommandException {
+        RolloutView plan = submit(ctl, request);
         show(ctl, plan);
         return plan.gates().stream().allMatch(GateView::passed) ? ExitCode.OK : ExitCode.REFUSED;
     }
 
-    private static RolloutView request(EtcdAgentCtl ctl, RolloutRequest request)
+    private static RolloutView submit(EtcdAgentCtl ctl, RolloutRequest request)
             throws AgentException, CommandException {
         return ctl.request(
                 agent -> agent.startRollout(request, UUID.randomUUID().toString()));
@@ -291,7 +291,7 @@ final class RolloutCommands {
                 result = follow(
                         ctl,
                         started,
-                        rollout -> screen.show(() -> RolloutText.frame(rollout, ctl.now())),
+                        rollout -> screen.show(() -> RolloutFormatter.formatFrame(rollout, ctl.now())),
                         message -> screen.showNotice(Color.YELLOW.apply(message)));
             }
         } else {
@@ -299,7 +299,8 @@ final class RolloutCommands {
             result = follow(
                     ctl,
                     started,
-                    rollout -> terminal.print(RolloutText.changes(previous.getAndSet(rollout), rollout, ctl.now())),
+                    rollout -> terminal.print(
+                            RolloutFormatter.formatChanges(previous.getAndSet(rollout), rollout, ctl.now())),
                     terminal::printError);
         }
         if (!result.id().equals(started.id())) {
@@ -309,7 +310,7 @@ final class RolloutCommands {
                             .withNext("To see its result", "etcd-agentctl rollout history"));
         }
         if (!ctl.isJson()) {
-            terminal.print(RolloutText.result(result));
+            terminal.print(RolloutFormatter.formatResult(result));
         }
         return result.state() == RolloutState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
     }
@@ -318,8 +319,8 @@ final class RolloutCommands {
             EtcdAgentCtl ctl, RolloutView started, Consumer<RolloutView> listener, Consumer<String> statusListener)
             throws AgentException, CommandException, InterruptedException {
         AgentClient agent = ctl.agent();
-        Notice interruptNotice =
-                new Notice("The rollout continues in the background.", List.of(), RolloutText.controlSteps(started));
+        Notice interruptNotice = new Notice(
+                "The rollout continues in the background.", List.of(), RolloutFormatter.controlSteps(started));
         return new EventFollower<RolloutView>(
                         () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
                         rollout -> rollout.isIdle() || !rollout.id().equals(started.id()),

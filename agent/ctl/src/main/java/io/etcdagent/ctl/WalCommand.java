@@ -78,11 +78,11 @@ final class WalCommand {
         public ExitCode run(EtcdAgentCtl ctl) throws CommandException {
             ctl.agentOptions.requireLocalHost();
             WalSummary summary = readSummary();
-            ctl.print(summary, WalSummaryCommand::lines);
+            ctl.print(summary, WalSummaryCommand::format);
             return summary.corruptions().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
         }
 
-        private static List<String> lines(WalSummary wal) {
+        private static List<String> format(WalSummary wal) {
             List<String> lines = new ArrayList<>();
             lines.add("WAL in " + wal.directory() + (wal.running() ? ", in use by etcd" : ""));
             lines.add("  member  "

@@ -54,9 +54,9 @@ final class WatchCommand implements Subcommand {
             while (true) {
                 EventView event = line.event();
                 if (ctl.isJson()) {
-                    ctl.terminal().line(ctl.toJsonLine(line));
+                    ctl.terminal().printBuffered(ctl.toJsonLine(line));
                 } else if (event != null) {
-                    ctl.terminal().line(text(event));
+                    ctl.terminal().printBuffered(formatEvent(event));
                 }
                 ctl.flush();
                 if (event != null) {
@@ -70,24 +70,24 @@ final class WatchCommand implements Subcommand {
         }
     }
 
-    private String text(EventView event) {
+    private String formatEvent(EventView event) {
         KeyView key = event.key();
         boolean deleted = event.kind() == EventKind.DELETE;
         return "%10d  ".formatted(key.modRevision())
                 + (deleted ? Color.RED.apply("DELETE") : Color.GREEN.apply("PUT   ")) + "  "
-                + KeyPrinter.text(key.name())
-                + (deleted ? "" : "  " + value(key));
+                + KeyPrinter.formatKey(key.name())
+                + (deleted ? "" : "  " + formatValue(key));
     }
 
-    private String value(KeyView key) {
-        byte[] value = KeyPrinter.value(key);
+    private String formatValue(KeyView key) {
+        byte[] value = KeyPrinter.decodeValue(key);
         Optional<KubernetesObject> object = KubernetesObject.of(value);
         if (object.isPresent() && !full) {
             return key.size() + " bytes of " + KeyPrinter.describe(object.get());
         }
         return full || value.length <= MAX_VALUE_BYTES_SHOWN
-                ? KeyFormat.text(value)
-                : KeyFormat.text(Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)) + "... (" + key.size() + " bytes)";
+                ? KeyFormat.format(value)
+                : KeyFormat.format(Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)) + "... (" + key.size() + " bytes)";
     }
 
     /** Resumes at the revision of the last event, which may have had more events. Duplicates are better than gaps. */

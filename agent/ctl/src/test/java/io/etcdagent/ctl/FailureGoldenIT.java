@@ -15,12 +15,12 @@ final class FailureGoldenIT {
     private static final Map<String, String> CLUSTER_TOKEN = Map.of("ETCD_INITIAL_CLUSTER_TOKEN", "prod");
 
     @Test
-    void memberDownThenQuorumLost_matchesGoldenFiles() throws Exception {
-        try (GoldenCluster cluster = new GoldenCluster(AgentsSetup.of(3).withEtcd(CLUSTER_TOKEN), Map.of())) {
+    void memberDown_matchesGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node survivor = cluster.node(2);
             Node failed = cluster.node(3);
             cluster.record("member-down");
-            cluster.node(1).etcdctl().run("put", "/app/config", "v1");
+
             failed.agent().destroyEtcd();
             cluster.awaitVerdict(survivor, Verdict.DEGRADED);
             cluster.awaitUnitDown(failed);
@@ -39,34 +39,6 @@ final class FailureGoldenIT {
             cluster.run(failed, "recover -y");
             cluster.run(failed, "snapshot " + cluster.directory().resolve("etcd.db"));
             cluster.run(failed, "backup now");
-            cluster.verify();
-
-            cluster.recordNow("no-quorum");
-            cluster.node(1).agent().destroyEtcd();
-            cluster.awaitVerdict(survivor, Verdict.UNAVAILABLE);
-            cluster.awaitNoLeader(survivor);
-            cluster.comment("Only etcd-2 is running.");
-            // These commands wait for timeouts, so they run concurrently.
-            cluster.runConcurrently(
-                    survivor,
-                    "health",
-                    "health -o classic",
-                    "lock",
-                    "agents",
-                    "alarms list",
-                    "rollout status",
-                    "rollout history",
-                    "keys",
-                    "get /app/config",
-                    "tables",
-                    "leases",
-                    "users",
-                    "roles",
-                    "get /app/config --consistency=s",
-                    "accept-rollback --reason test");
-            cluster.run(survivor, "restart");
-            cluster.run(failed, "recover -y");
-            cluster.run(survivor, "rebuild --confirm staging");
             cluster.verify();
         }
     }
@@ -88,17 +60,37 @@ final class FailureGoldenIT {
         }
     }
 
-    /** The output depends on whether etcd can bump the revision, so each minor version has its own golden file. */
     @Test
     @Tag("long")
-    void rebuild_quorumLost_matchesGoldenFile() throws Exception {
+    void quorumLostAndRebuilt_matchesGoldenFiles() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(AgentsSetup.of(3).withEtcd(CLUSTER_TOKEN), Map.of())) {
             Node survivor = cluster.node(1);
-            cluster.record("rebuild-etcd-3." + EtcdBinaries.minorVersion());
+            cluster.record("no-quorum");
+            survivor.etcdctl().run("put", "/app/config", "v1");
             cluster.node(2).agent().destroyEtcd();
             cluster.node(3).agent().destroyEtcd();
-            cluster.awaitVerdict(survivor, Verdict.UNAVAILABLE);
-            cluster.awaitNoLeader(survivor);
+            cluster.awaitQuorumLost(survivor);
+            cluster.comment("Only etcd-1 is running.");
+            // These commands wait for timeouts. The agent serves up to three data reads at a time.
+            cluster.runConcurrently(
+                    survivor, "health", "health -o classic", "lock", "alarms list", "keys", "tables", "leases");
+            cluster.runConcurrently(
+                    survivor,
+                    "rollout status",
+                    "rollout history",
+                    "rollout watch",
+                    "users",
+                    "roles",
+                    "get /app/config");
+            cluster.run(survivor, "get /app/config --consistency=s");
+            cluster.run(survivor, "accept-rollback --reason test");
+            cluster.run(survivor, "restart");
+            cluster.run(cluster.node(3), "recover -y");
+            cluster.run(survivor, "rebuild --confirm staging");
+            cluster.verify();
+
+            // Older versions of etcd cannot bump the revision.
+            cluster.recordNow(EtcdBinaries.minorVersion() < 5 ? "rebuild-without-bump" : "rebuild");
             cluster.comment("The hosts of etcd-2 and etcd-3 are permanently lost.");
             cluster.run(survivor, "rebuild --dry-run");
             cluster.run(survivor, "rebuild --override members-lost --reason 'data center lost' --settle 0s", "prod");

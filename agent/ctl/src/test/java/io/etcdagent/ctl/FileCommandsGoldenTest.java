@@ -81,6 +81,8 @@ final class FileCommandsGoldenTest {
                                 "db keys --file DIR/compacted --rev 3",
                                 "db keys --file DIR/no-root",
                                 "db keys --file DIR/text",
+                                "db leases --file DIR/text",
+                                "db members --file DIR/empty",
                                 "db keys --file DIR/none",
                                 "db keys --file DIR",
                                 "db --file DIR/db keys /registry/nodes/",

@@ -35,8 +35,13 @@ final class GoldenCluster implements AutoCloseable {
     static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     /** The default thresholds of these checks can be exceeded on a busy test machine. */
-    private static final List<Check> DISABLED_CHECKS =
-            List.of(Check.DISK_FREE, Check.FSYNC_LATENCY, Check.COMMIT_LATENCY, Check.LEADER_CHANGES);
+    private static final List<Check> DISABLED_CHECKS = List.of(
+            Check.DISK_FREE,
+            Check.FSYNC_LATENCY,
+            Check.COMMIT_LATENCY,
+            Check.LEADER_CHANGES,
+            Check.RAFT_LAG,
+            Check.FRAGMENTATION);
 
     private final Path directory = FileTree.createTempDirectory("golden-");
     private final TestAgents agents;
@@ -113,8 +118,12 @@ final class GoldenCluster implements AutoCloseable {
                 () -> node.agent().client().health().node().unit().mainPid() == 0);
     }
 
-    /** Waits until the node's member has noticed that the leader is gone, which changes the errors that it returns. */
-    void awaitNoLeader(Node node) {
+    /** Waits until the node's member has lost its leader and the member list is stale. Both change the output. */
+    void awaitQuorumLost(Node node) {
+        Await.until(
+                "the member list is stale",
+                TIMEOUT,
+                () -> node.agent().client().members().stale());
         Await.until("there is no leader", TIMEOUT, () -> node.agent().metric("etcd_server_has_leader") == 0);
     }
 

@@ -1,20 +1,27 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.GoldenCluster.Node;
+import io.etcdagent.ctl.terminal.Table;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /** Replaces the values in a transcript that differ between runs with fixed names or {@code <placeholders>}. */
 final class Normalizer implements UnaryOperator<String> {
 
     private record Rule(Pattern pattern, String replacement) {}
 
-    private static final Pattern COLUMN_GAP = Pattern.compile("(?<=\\S) {2,}");
-    private static final Pattern INDENT = Pattern.compile("(! )? *");
+    /** Matches a table that contains IDs or timestamps, or the member rows of a rollout. */
+    private static final Pattern TABLE =
+            Pattern.compile("(?m)^(ID|MEMBER|FILE|LEASE)  .*\\n(\\S+  .*\\n)*|^(  [.>+x-]  .*\\n)+");
+
+    private static final Pattern COLUMN_GAP = Pattern.compile(" {2,}");
+    private static final Set<String> COUNTER_COLUMNS = Set.of("RAFT INDEX", "APPLIED", "REVISION");
 
     private final List<Rule> rules = new ArrayList<>();
 
@@ -33,13 +40,30 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?<![\\w./-])" + Pattern.quote(hostname) + "(?![\\w/-])", "<host>");
         addRule("\\d{8}-\\d{6}-[0-9a-f]{8}", "<op-id>");
         addRule("\\d{4}-\\d\\d-\\d\\dT[\\d:.]+Z|\\d{8}T\\d{6}Z", "<time>");
+        addRule("from \\d+ to \\d{10,}", "from <n> to <n>");
         addRule("\\b[0-9a-f]{64}\\b", "<sha256>");
         addRule("\\b[0-9a-f]{12,32}\\b", "<id>");
         addRule("\\b3\\.\\d\\.\\d+\\b", "<version>");
-        addRule("\\b\\d+(\\.\\d+)? (KiB|MiB|GiB|TiB)\\b", "<size>");
+        addRule("\\b\\d+(\\.\\d+)? (KiB|MiB|GiB|TiB)\\b|(?<=freed )nothing", "<size>");
         addRule("(?m)^ +\\d[\\dms.]*s(?=  )", "  <elapsed>");
-        addRule("(?<!--settle )\\b(\\d+\\.\\d ?s|\\d+m\\d\\ds|\\d+(\\.\\d)? ms)\\b", "<duration>");
-        addRule("\\b(uid|pid|token|[Rr]evision|index|term|entry|created at|--rev) \\d+", "$1 <n>");
+        addRule("\\b(\\d+\\.\\ds|\\d+m\\d\\ds|\\d+(\\.\\d+)? m?s)\\b", "<duration>");
+        addRule("uid=\\d+( \\(\\S+\\))? pid=\\d+", "uid=0 (root) pid=<n>");
+        addRule("127\\.0\\.0\\.1:\\d{5}", "127.0.0.1:<port>");
+        addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at)|--rev) \\d+", "$1 <n>");
+        addRule("([rR]evision\":|-r)\\d+", "$1<n>");
+        // The revision columns of keys, watch and tables. Agents write to etcd too.
+        addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +- )", "%12s  %12s".formatted("<n>", "<n>"));
+        addRule("(?m)^ +\\d+(?=  (PUT|DELETE))", "%10s".formatted("<n>"));
+        addRule("(?m)^(\\d+ +\\d+ B +)\\d+ +", "$1%-10s".formatted("<n>"));
+        addRule("(?m)(?<=  )/etcd-agent/.*$", "<keys of the agent>");
+        // Either of two equally healthy members may be chosen.
+        addRule("(move-leader .* to |snapshot of |matches that of )etcd-\\d \\(<id-\\d>\\)", "$1<member>");
+        addRule("(?m)^(Last lines of the etcd log.*\\n)(  .*\\n)+", "$1  <etcd log>\n");
+        addRule("(?m)^(  Log: +).*", "$1<etcd log>");
+        // Retries within a phase, and intermediate states of a rollout, which depend on timing.
+        addRule("(?m)^(  <elapsed>  (verify|catch-up|promote) .*\\n)(  <elapsed>  \\2 .*\\n)+", "$1");
+        addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +waiting .*\\n", "");
+        addRule("(?m)^  > etcd-.*\\n", "");
     }
 
     private void addRule(String regex, String replacement) {
@@ -56,16 +80,24 @@ final class Normalizer implements UnaryOperator<String> {
         for (Rule rule : rules) {
             text = rule.pattern().matcher(text).replaceAll(rule.replacement());
         }
-        return String.join("\n", realign(removeWaits(text.lines().toList()))) + "\n";
+        return TABLE.matcher(text).replaceAll(table -> Matcher.quoteReplacement(realign(table.group())));
     }
 
-    /** Removes the progress lines that appear only if a gate happens to fail briefly. */
-    private static List<String> removeWaits(List<String> lines) {
-        return lines;
-    }
-
-    /** Realigns tables, whose column widths depend on the values that were replaced. */
-    private static List<String> realign(List<String> lines) {
-        return lines;
+    /** Realigns a table, whose column widths depend on the replaced values, and masks its counter columns. */
+    private static String realign(String text) {
+        String indent = text.startsWith(" ") ? "  " : "";
+        List<String[]> rows =
+                text.lines().map(line -> COLUMN_GAP.split(line.strip(), -1)).toList();
+        String[] headings = rows.get(0);
+        Table table = new Table();
+        for (String[] row : rows) {
+            for (int i = 0; i < Math.min(row.length, headings.length); i++) {
+                if (COUNTER_COLUMNS.contains(headings[i]) && row[i].matches("\\d+")) {
+                    row[i] = "<n>";
+                }
+            }
+            table.addRow((Object[]) row);
+        }
+        return table.lines().stream().map(line -> indent + line + "\n").collect(Collectors.joining());
     }
 }

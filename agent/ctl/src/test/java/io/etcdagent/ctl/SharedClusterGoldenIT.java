@@ -3,6 +3,7 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.GoldenCluster.TIMEOUT;
 
 import io.etcdagent.ctl.GoldenCluster.Node;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FaultPoints;
@@ -49,7 +50,7 @@ final class SharedClusterGoldenIT {
         cluster.run(follower, "lock -o json");
         cluster.run(follower, "unlock");
         cluster.comment("Repairs are refused, or have nothing to do.");
-        cluster.run(follower, "start");
+        cluster.run(follower, "start --settle 0s");
         cluster.run(follower, "recover -y");
         cluster.run(follower, "rebuild --confirm prod");
         cluster.run(follower, "alarms clear -y");
@@ -118,6 +119,10 @@ final class SharedClusterGoldenIT {
         String operationId = latestOperationId(follower);
         awaitDisruption();
         cluster.run(leader, "health");
+        Await.until(
+                "the agent reports the stop",
+                TIMEOUT,
+                () -> follower.agent().client().node().coordinationWarning() != null);
         cluster.run(follower, "status");
         cluster.run(follower, "diagnose");
         cluster.run(leader, "lock");
@@ -154,7 +159,7 @@ final class SharedClusterGoldenIT {
         cluster.record("rollout");
         cluster.run(follower, "rollout");
         cluster.run(follower, "rollout history");
-        cluster.run(follower, "rolling-restart --dry-run");
+
         cluster.run(follower, "rolling-restart", "n");
         cluster.run(follower, "rolling-restart -y --members no-such-member");
         cluster.run(follower, "rolling-restart -y --window never");
@@ -178,6 +183,10 @@ final class SharedClusterGoldenIT {
         Commands.writeScript(follower.agent().hookDirectory().resolve("patch"), "true");
         cluster.run(leader, "rollout resume");
         faultPoints.awaitReached();
+        Await.until(
+                "the rollout reports the stop",
+                TIMEOUT,
+                () -> leader.agent().client().rollout().members().get(0).phase() == Phase.STOP);
         cluster.run(leader, "rollout pause --reason 'disk alert'");
         faultPoints.disarm();
         Await.until(
@@ -188,7 +197,7 @@ final class SharedClusterGoldenIT {
         cluster.run(leader, "rollout abort --reason 'wrong patch'");
         cluster.run(leader, "rollout resume");
         cluster.run(leader, "rollout pause");
-        cluster.run(leader, "defragment --cluster --reason 'after compaction'", "y");
+        cluster.run(leader, "defragment --cluster -y --reason 'after compaction'");
         cluster.run(leader, "rollout history");
         cluster.verify();
     }

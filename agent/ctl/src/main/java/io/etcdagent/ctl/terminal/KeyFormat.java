@@ -16,11 +16,11 @@ public final class KeyFormat {
     private KeyFormat() {}
 
     /**
-     * Formats bytes as text that is safe for a terminal and can be parsed by {@link #bytes}. Printable characters are
+     * Formats bytes as text that is safe for a terminal and can be parsed by {@link #parse}. Printable characters are
      * kept, and backslashes are doubled. Line breaks and tabs become {@code \n}, {@code \r} and {@code \t}, and all
      * other bytes {@code \xNN}.
      */
-    public static String text(byte[] bytes) {
+    public static String format(byte[] bytes) {
         StringBuilder format = new StringBuilder(bytes.length + 16);
         int index = 0;
         while (index < bytes.length) {
@@ -83,11 +83,11 @@ public final class KeyFormat {
     }
 
     /**
-     * Parses the output of {@link #text}.
+     * Parses the output of {@link #format}.
      *
      * @throws IllegalArgumentException if the text contains an invalid escape sequence
      */
-    public static byte[] bytes(String text) {
+    public static byte[] parse(String text) {
         ByteArrayOutputStream parse = new ByteArrayOutputStream();
         int end = 0;
         for (Matcher escape = ESCAPE.matcher(text); escape.find(); end = escape.end()) {

@@ -47,7 +47,7 @@ public record Terminal(
     }
 
     public void print(List<String> lines) {
-        lines.forEach(this::line);
+        lines.forEach(this::printBuffered);
         out.flush();
     }
 
@@ -56,7 +56,7 @@ public record Terminal(
     }
 
     /** Prints a line without flushing, for long listings. */
-    public void line(String line) {
+    public void printBuffered(String line) {
         // Writing one byte array is much faster than PrintStream.println.
         out.writeBytes((Color.render(line, colorEnabled) + '\n').getBytes(StandardCharsets.UTF_8));
     }

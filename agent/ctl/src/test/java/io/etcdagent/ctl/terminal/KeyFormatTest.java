@@ -12,19 +12,20 @@ import org.junit.jupiter.api.Test;
 class KeyFormatTest {
 
     @Test
-    void text_escapesOnlyUnprintableBytes() {
-        assertEquals("/a b~", KeyFormat.text("/a b~".getBytes(UTF_8)));
-        assertEquals("grün 漢 🙂", KeyFormat.text("grün 漢 🙂".getBytes(UTF_8)));
+    void format_escapesOnlyUnprintableBytes() {
+        assertEquals("/a b~", KeyFormat.format("/a b~".getBytes(UTF_8)));
+        assertEquals("grün 漢 🙂", KeyFormat.format("grün 漢 🙂".getBytes(UTF_8)));
         assertEquals(
-                "\\\\ \\n\\r\\t \\x00 \\x1b[2J \\x7f", KeyFormat.text("\\ \n\r\t \0 \u001b[2J \u007f".getBytes(UTF_8)));
-        assertEquals("a\\xffb\\xc3", KeyFormat.text(new byte[] {'a', -1, 'b', (byte) 0xc3}));
+                "\\\\ \\n\\r\\t \\x00 \\x1b[2J \\x7f",
+                KeyFormat.format("\\ \n\r\t \0 \u001b[2J \u007f".getBytes(UTF_8)));
+        assertEquals("a\\xffb\\xc3", KeyFormat.format(new byte[] {'a', -1, 'b', (byte) 0xc3}));
         // A right-to-left override, the next-line control, and a byte order mark.
         assertEquals(
-                "\\xe2\\x80\\xae \\xc2\\x85 \\xef\\xbb\\xbf", KeyFormat.text("\u202e \u0085 \ufeff".getBytes(UTF_8)));
+                "\\xe2\\x80\\xae \\xc2\\x85 \\xef\\xbb\\xbf", KeyFormat.format("\u202e \u0085 \ufeff".getBytes(UTF_8)));
     }
 
     @Test
-    void text_randomBytes_isPrintableAndRoundTrips() {
+    void format_randomBytes_isPrintableAndRoundTrips() {
         Random random = new Random(5);
         for (int round = 0; round < 2_000; round++) {
             byte[] bytes = new byte[random.nextInt(12)];
@@ -34,16 +35,16 @@ class KeyFormatTest {
                     bytes[i] = (byte) "ab\\nxé\u001b\u00ff0".charAt(random.nextInt(9));
                 }
             }
-            String text = KeyFormat.text(bytes);
-            assertArrayEquals(bytes, KeyFormat.bytes(text), text);
+            String text = KeyFormat.format(bytes);
+            assertArrayEquals(bytes, KeyFormat.parse(text), text);
             assertTrue(text.chars().noneMatch(Character::isISOControl), text);
         }
     }
 
     @Test
-    void bytes_invalidEscape_throws() {
+    void parse_invalidEscape_throws() {
         for (String text : new String[] {"\\", "a\\", "\\q", "\\x", "\\x1", "\\xzz"}) {
-            assertThrows(IllegalArgumentException.class, () -> KeyFormat.bytes(text), text);
+            assertThrows(IllegalArgumentException.class, () -> KeyFormat.parse(text), text);
         }
     }
 }

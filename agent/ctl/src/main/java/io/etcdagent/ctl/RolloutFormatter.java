@@ -30,42 +30,42 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Formats the state, progress and result of a rollout. */
-final class RolloutText {
+final class RolloutFormatter {
 
-    private RolloutText() {}
+    private RolloutFormatter() {}
 
     /** Formats a rollout or a plan in full. */
-    static List<String> lines(RolloutView rollout, Instant now) {
-        List<String> lines = new ArrayList<>(summary(rollout));
+    static List<String> format(RolloutView rollout, Instant now) {
+        List<String> lines = new ArrayList<>(formatSummary(rollout));
         if (rollout.state() != RolloutState.PLANNED) {
-            lines.add("  " + request(rollout));
+            lines.add("  " + formatRequest(rollout));
         }
-        lines.addAll(members(rollout, now));
+        lines.addAll(formatMembers(rollout, now));
         if (!rollout.gates().isEmpty()) {
             lines.add("Gates on this node (each member checks them again before it is stopped):");
             lines.addAll(NoticeLayout.allGates(rollout.gates()));
         }
-        lines.addAll(footer(rollout));
+        lines.addAll(formatFooter(rollout));
         return lines;
     }
 
     /** Formats the state and progress of a rollout, without its members. */
-    static List<String> summary(RolloutView rollout) {
+    static List<String> formatSummary(RolloutView rollout) {
         Notice notice = Objects.requireNonNullElse(
                 rollout.notice(),
                 Notice.of(title(rollout) + ": " + rollout.state().wireName()));
         Notice summary = new Notice(notice.summary(), notice.details(), List.of());
         // The summary of a successful rollout already has the counts.
         if (rollout.state() != RolloutState.PLANNED && rollout.state() != RolloutState.SUCCEEDED) {
-            summary = summary.withDetail(progress(rollout));
+            summary = summary.withDetail(formatProgress(rollout));
         }
         return NoticeLayout.format(summary, color(rollout.state()));
     }
 
-    /** Formats the part of the screen that is redrawn while a rollout is watched. {@link #result} follows once it is idle. */
-    static List<String> frame(RolloutView rollout, Instant now) {
-        List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(title(rollout)) : summary(rollout));
-        lines.addAll(members(rollout, now));
+    /** Formats the part of the screen that is redrawn while a rollout is watched. {@link #formatResult} follows once it is idle. */
+    static List<String> formatFrame(RolloutView rollout, Instant now) {
+        List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(title(rollout)) : formatSummary(rollout));
+        lines.addAll(formatMembers(rollout, now));
         return lines;
     }
 
@@ -74,13 +74,13 @@ final class RolloutText {
      *
      * @param previous the previous state, or null to print the title first
      */
-    static List<String> changes(@Nullable RolloutView previous, RolloutView rollout, Instant now) {
+    static List<String> formatChanges(@Nullable RolloutView previous, RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>();
         if (previous == null) {
             lines.add(title(rollout));
-            lines.add("  " + request(rollout));
+            lines.add("  " + formatRequest(rollout));
         } else if (!rollout.isIdle() && !previous.message().equals(rollout.message())) {
-            lines.addAll(summary(rollout));
+            lines.addAll(formatSummary(rollout));
         }
         for (RolloutMemberView member : rollout.members()) {
             MemberProgress previousProgress = Stream.ofNullable(previous)
@@ -90,7 +90,7 @@ final class RolloutText {
                     .map(MemberProgress::of)
                     .orElse(new MemberProgress(RolloutMemberState.PENDING, List.of()));
             if (!previousProgress.equals(MemberProgress.of(member))) {
-                lines.add(change(rollout, member, now));
+                lines.add(formatChange(rollout, member, now));
             }
         }
         return lines;
@@ -114,7 +114,7 @@ final class RolloutText {
         }
     }
 
-    private static String change(RolloutView rollout, RolloutMemberView member, Instant now) {
+    private static String formatChange(RolloutView rollout, RolloutMemberView member, Instant now) {
         RolloutKind kind = rollout.kind();
         boolean running = member.state() == RolloutMemberState.RUNNING;
         String action = switch (member.state()) {
@@ -122,21 +122,25 @@ final class RolloutText {
             case SUCCEEDED -> kind.wireName() + "ed";
             case PENDING, FAILED, SKIPPED -> member.state().wireName();
         };
-        String elapsed = running ? "" : elapsed(member, now);
-        boolean showDetail = !running || !MemberProgress.of(member).blockers().isEmpty();
+        String elapsed = running ? "" : formatElapsed(member, now);
+        // A failure that exceeds the budget pauses the rollout, and the result then gives the cause.
+        boolean aboutToPause = member.state() == RolloutMemberState.FAILED
+                && rollout.state() == RolloutState.RUNNING
+                && rollout.membersInState(RolloutMemberState.FAILED).size() > rollout.failureBudget();
+        boolean showDetail = running ? !MemberProgress.of(member).blockers().isEmpty() : !aboutToPause;
         return "  " + symbol(member.state()) + ' ' + label(member) + ' ' + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
-                + (showDetail ? prefixed(": ", detail(rollout, member)) : "");
+                + (showDetail ? prefixed(": ", formatDetail(rollout, member)) : "");
     }
 
     /** Formats the result of a watched rollout. */
-    static List<String> result(RolloutView rollout) {
-        List<String> lines = new ArrayList<>(summary(rollout));
-        lines.addAll(footer(rollout));
+    static List<String> formatResult(RolloutView rollout) {
+        List<String> lines = new ArrayList<>(formatSummary(rollout));
+        lines.addAll(formatFooter(rollout));
         return lines;
     }
 
-    static List<String> history(RolloutsView history, Instant now) {
+    static List<String> formatHistory(RolloutsView history, Instant now) {
         if (history.rollouts().isEmpty()) {
             return List.of("No rollouts have run in this cluster.");
         }
@@ -146,7 +150,7 @@ final class RolloutText {
                     rollout.id(),
                     rollout.kind().wireName(),
                     color(rollout.state()).apply(rollout.state().wireName()),
-                    progress(rollout),
+                    formatProgress(rollout),
                     rollout.requestedBy(),
                     rollout.createdAt(),
                     Text.elapsed(rollout.createdAt(), rollout.endedAt(), now)
@@ -158,7 +162,7 @@ final class RolloutText {
     }
 
     /** Returns a text such as {@code 1 of 3 members restarted, 1 failed}. The total excludes skipped members. */
-    private static String progress(RolloutView rollout) {
+    private static String formatProgress(RolloutView rollout) {
         int failed = rollout.membersInState(RolloutMemberState.FAILED).size();
         int skipped = rollout.membersInState(RolloutMemberState.SKIPPED).size();
         int total = rollout.members().size() - skipped;
@@ -177,13 +181,13 @@ final class RolloutText {
     }
 
     /** Returns whether the rollout's own notice already gives the causes for its failed members. */
-    private static boolean noticeExplainsFailures(RolloutView rollout) {
+    private static boolean hasFailureDetails(RolloutView rollout) {
         RolloutPause pause = rollout.pause();
         boolean pausedAutomatically = pause != null && pause.pausedBy() == null;
         return rollout.notice() != null && (pausedAutomatically || rollout.state() == RolloutState.FAILED);
     }
 
-    private static String request(RolloutView rollout) {
+    private static String formatRequest(RolloutView rollout) {
         String options = prefixed(" --hook ", rollout.hook())
                 + prefixed(" --if-version-older-than ", rollout.ifVersionOlderThan())
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
@@ -191,7 +195,7 @@ final class RolloutText {
                 + prefixed(", reason: ", rollout.reason());
     }
 
-    private static List<String> members(RolloutView rollout, Instant now) {
+    private static List<String> formatMembers(RolloutView rollout, Instant now) {
         Table table = new Table();
         for (RolloutMemberView member : rollout.members()) {
             Phase phase = member.phase();
@@ -203,14 +207,14 @@ final class RolloutText {
                     member.name(),
                     member.id(),
                     color(member.state()).apply(status),
-                    elapsed(member, now),
-                    detail(rollout, member));
+                    formatElapsed(member, now),
+                    formatDetail(rollout, member));
         }
         return NoticeLayout.indent(table.lines());
     }
 
     /** Returns how long the member's operation took, or has taken so far. */
-    private static String elapsed(RolloutMemberView member, Instant now) {
+    private static String formatElapsed(RolloutMemberView member, Instant now) {
         return Text.elapsed(member.startedAt(), member.endedAt(), now)
                 .filter(elapsed -> member.state() != RolloutMemberState.SKIPPED)
                 .map(Text::duration)
@@ -218,8 +222,8 @@ final class RolloutText {
     }
 
     /** Returns the member's message or, if it succeeded, only the space that a defragmentation freed. */
-    private static String detail(RolloutView rollout, RolloutMemberView member) {
-        if (member.state() == RolloutMemberState.FAILED && noticeExplainsFailures(rollout)) {
+    private static String formatDetail(RolloutView rollout, RolloutMemberView member) {
+        if (member.state() == RolloutMemberState.FAILED && hasFailureDetails(rollout)) {
             return "";
         }
         if (member.state() != RolloutMemberState.SUCCEEDED) {
@@ -238,7 +242,7 @@ final class RolloutText {
     }
 
     /** Formats the notes, the failed gates and logs of failed members, and the next commands. */
-    private static List<String> footer(RolloutView rollout) {
+    private static List<String> formatFooter(RolloutView rollout) {
         List<String> lines = new ArrayList<>();
         List<NextStep> steps = new ArrayList<>(NoticeLayout.remedySteps(rollout.gates()));
         Notice notice = rollout.notice();
@@ -248,7 +252,7 @@ final class RolloutText {
         rollout.notes().forEach(note -> lines.add("Note: " + note));
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
             List<String> gates = NoticeLayout.failedGates(member.gates());
-            if (!gates.isEmpty() && !noticeExplainsFailures(rollout)) {
+            if (!gates.isEmpty() && !hasFailureDetails(rollout)) {
                 lines.add(Color.RED.apply("Failed gates on " + label(member) + ':'));
                 lines.addAll(gates);
             }
@@ -294,7 +298,7 @@ final class RolloutText {
                         : List.of(new NextStep(
                                 "To plan a rollout for the remaining members",
                                 repeatCommand(rollout, remaining)
-                                        .flag("--dry-run")
+                                        .addFlag("--dry-run")
                                         .toString()));
             }
             case SUCCEEDED, PLANNED -> List.of();
@@ -303,27 +307,27 @@ final class RolloutText {
 
     /** Returns the command that repeats a rolling restart for the given members. */
     private static FollowUpCommand repeatCommand(RolloutView rollout, String members) {
-        FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").option("--members", members);
+        FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").addOption("--members", members);
         if (!OperationRequest.isRebootHook(rollout.hook())) {
-            command.option("--hook", rollout.hook());
+            command.addOption("--hook", rollout.hook());
         } else if (OperationRequest.REBOOT.equals(rollout.hook())) {
-            command.flag("--reboot");
+            command.addFlag("--reboot");
         } else {
-            command.flag("--reboot").flag("--if-required");
+            command.addFlag("--reboot").addFlag("--if-required");
         }
         if (rollout.settleMillis() != OperationRequest.settleTime(null).toMillis()) {
-            command.option(
+            command.addOption(
                     "--settle",
                     BigDecimal.valueOf(rollout.settleMillis(), 3)
                                     .stripTrailingZeros()
                                     .toPlainString() + "s");
         }
         if (rollout.failureBudget() != 0) {
-            command.option("--failure-budget", String.valueOf(rollout.failureBudget()));
+            command.addOption("--failure-budget", String.valueOf(rollout.failureBudget()));
         }
-        return command.option("--if-version-older-than", rollout.ifVersionOlderThan())
-                .option("--window", rollout.window())
-                .option("--reason", rollout.reason());
+        return command.addOption("--if-version-older-than", rollout.ifVersionOlderThan())
+                .addOption("--window", rollout.window())
+                .addOption("--reason", rollout.reason());
     }
 
     private static String label(RolloutMemberView member) {
@@ -331,7 +335,7 @@ final class RolloutText {
     }
 
     private static String labels(List<RolloutMemberView> members) {
-        return members.stream().map(RolloutText::label).collect(Collectors.joining(", "));
+        return members.stream().map(RolloutFormatter::label).collect(Collectors.joining(", "));
     }
 
     private static String symbol(RolloutMemberState state) {
