@@ -39,8 +39,8 @@ import org.slf4j.LoggerFactory;
  *   <li>The checkpoint is unreadable: etcd is started only if the disruption record shows that it should be running.
  *   <li>A replacement was not committed: it is cleaned up.
  *   <li>A hook is still running: etcd is started after the hook exits.
- *   <li>The agent may have stopped etcd: it is started now or, if that is unsafe, held down until an operator starts it.
- *       All remaining cases need the disruption record, and therefore a quorum.
+ *   <li>The agent may have stopped etcd: it is started now or, if that is unsafe, held down until an operator starts
+ *       it. All remaining cases need the disruption record, and therefore a quorum.
  *   <li>The checkpoint has an explicit stop: the member stays down, unless the stop never took effect. The same applies
  *       to a reboot lock until the host has rebooted.
  *   <li>Only the record has an explicit stop: the member stays down, unless it is running and may never have been
@@ -50,7 +50,8 @@ import org.slf4j.LoggerFactory;
  *       or else once it passes the start gates.
  * </ol>
  *
- * <p>A committed replacement is not handled here. {@link Operations} resumes it as an operation, see {@link #prepareResume}.
+ * <p>A committed replacement is not handled here. {@link Operations} resumes it as an operation, see
+ * {@link #prepareResume}.
  */
 final class CrashRecovery {
 

@@ -18,8 +18,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Removes a disruption record that its owner has failed to remove.
  *
- * <p>A healthy member does not prove that the record is obsolete, because its agent may be paused between the final gate
- * check and the stop. Only that agent can tell, so only it unlocks without force, and only while no operation is
+ * <p>A healthy member does not prove that the record is obsolete, because its agent may be paused between the final
+ * gate check and the stop. Only that agent can tell, so only it unlocks without force, and only while no operation is
  * running. Two agents never share a node, see {@link io.etcdagent.daemon.storage.StateDirectory}.
  */
 public final class DisruptionUnlocker {

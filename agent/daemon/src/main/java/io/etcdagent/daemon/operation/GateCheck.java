@@ -28,8 +28,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Collects the inputs of the stop gates and evaluates them, for dry runs, for rollouts, and before each critical step of
- * an operation.
+ * Collects the inputs of the stop gates and evaluates them, for dry runs, for rollouts, and before each critical step
+ * of an operation.
  */
 public final class GateCheck implements OperationGates {
 

@@ -73,8 +73,8 @@ public record HookRunner(Hooks hooks, Duration timeout) {
 
     /**
      * Returns the result of a hook that was started during this boot, or empty while it is running. A hook that has
-     * requested a reboot counts as running: etcd must not be started, nor the disruption record removed, just before the
-     * host shuts down.
+     * requested a reboot counts as running: etcd must not be started, nor the disruption record removed, just before
+     * the host shuts down.
      */
     static Optional<Hooks.HookResult> readResult(Hooks.RunningHook hook) throws UnitException {
         return hook.result().filter(result -> !result.succeeded() || !OperationRequest.isRebootHook(hook.name()));

@@ -30,8 +30,8 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
     }
 
     /**
-     * Identifies this node from etcd's configuration and the agent's saved state, even if its member is down or has been
-     * removed from the cluster.
+     * Identifies this node from etcd's configuration and the agent's saved state, even if its member is down or has
+     * been removed from the cluster.
      */
     public static Optional<LocalNode> fromConfiguration(
             Optional<ConfiguredMember> configured, ClusterView cluster, String host) {

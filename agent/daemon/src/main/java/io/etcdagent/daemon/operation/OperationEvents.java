@@ -124,7 +124,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     }
 
     /**
-     * Replays the retained events to the listener, and then delivers each new one. The listener must not block or throw.
+     * Replays the retained events to the listener, and then delivers each new one. The listener must not block or
+     * throw.
      *
      * @param afterSequence the sequence number of the last event that the listener already has
      * @return an action that unsubscribes the listener

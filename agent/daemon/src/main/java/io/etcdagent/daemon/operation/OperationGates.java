@@ -6,7 +6,9 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationRequest;
 import java.util.List;
 
-/** Evaluates the gates of an operation that takes the restart lock. Every call observes the cluster again and blocks. */
+/**
+ * Evaluates the gates of an operation that takes the restart lock. Every call observes the cluster again and blocks.
+ */
 public interface OperationGates {
 
     /** Evaluates all gates without taking the lock. */

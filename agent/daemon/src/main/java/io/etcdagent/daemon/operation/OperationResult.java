@@ -12,8 +12,8 @@ import org.jspecify.annotations.Nullable;
  * The outcome of an operation.
  *
  * @param gates the gates that failed, or all gates after a dry run
- * @param unfinished whether {@link CrashRecovery} has work left: a member that is not healthy, or a disruption record or
- *     checkpoint that could not be cleared
+ * @param unfinished whether {@link CrashRecovery} has work left: a member that is not healthy, or a disruption record
+ *     or checkpoint that could not be cleared
  * @param space the size of the database files before and after a successful defragmentation
  * @param skipped whether the operation had nothing to do
  */

@@ -431,8 +431,8 @@ public final class OperationRun {
     }
 
     /**
-     * Returns whether the member was already down, or kept down by an explicit stop, when this operation started. If so,
-     * neither an undo nor the rescue timer may start it.
+     * Returns whether the member was already down, or kept down by an explicit stop, when this operation started. If
+     * so, neither an undo nor the rescue timer may start it.
      */
     public boolean wasKeptDown() {
         return checkpoint.baselineOrNone().unitDown()

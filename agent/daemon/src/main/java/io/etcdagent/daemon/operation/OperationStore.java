@@ -32,7 +32,9 @@ public interface OperationStore {
     /** Writes the checkpoint durably. */
     void write(OperationCheckpoint checkpoint) throws OperationStoreException;
 
-    /** Writes the checkpoint and only logs a failure, because a stopped etcd must be started even if the disk is full. */
+    /**
+     * Writes the checkpoint and only logs a failure, because a stopped etcd must be started even if the disk is full.
+     */
     default void tryWrite(OperationCheckpoint checkpoint) {
         try {
             write(checkpoint);

@@ -6,8 +6,8 @@ import io.etcdagent.protocol.Phase;
 
 /**
  * Lets another tool reboot this host. Writes a disruption record like a {@link StopOperation}, but leaves stopping etcd
- * to the reboot. {@link CrashRecovery} releases the lock after the boot, and a {@link StartOperation} releases it at any
- * time.
+ * to the reboot. {@link CrashRecovery} releases the lock after the boot, and a {@link StartOperation} releases it at
+ * any time.
  *
  * <p>Never asks systemd to start or stop a unit: etcd-agent-reboot-lock.service requests the lock during shutdown, when
  * systemd rejects such jobs.

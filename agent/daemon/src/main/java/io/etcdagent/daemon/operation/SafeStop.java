@@ -321,10 +321,11 @@ public final class SafeStop {
      * Stops etcd.
      *
      * <p>A frozen agent cannot leave etcd down. The final gate check ends within a minute of arming the timer, which is
-     * at least four minutes before the timer elapses. If the agent freezes after that check, systemd's watchdog kills it
-     * and its systemctl processes within those four minutes (WatchdogSec=, WatchdogSignal= and KillMode=control-group in
-     * etcd-agent.service). If the whole machine was paused, the timer and the watchdog are due at the same time. Should
-     * the agent still stop etcd, it detects the expired deadline here and immediately arms the timer again.
+     * at least four minutes before the timer elapses. If the agent freezes after that check, systemd's watchdog kills
+     * it and its systemctl processes within those four minutes (WatchdogSec=, WatchdogSignal= and
+     * KillMode=control-group in etcd-agent.service). If the whole machine was paused, the timer and the watchdog are
+     * due at the same time. Should the agent still stop etcd, it detects the expired deadline here and immediately arms
+     * the timer again.
      *
      * @return the failure, or empty if etcd stopped cleanly
      * @throws OperationAbortedException if the same invocation of etcd is still running

@@ -1,6 +1,6 @@
 /**
- * The operation engine: runs operations on the local member one at a time, and completes interrupted ones after an agent
- * restart.
+ * The operation engine: runs operations on the local member one at a time, and completes interrupted ones after an
+ * agent restart.
  *
  * <p>To follow a restart, read these classes in order:
  *

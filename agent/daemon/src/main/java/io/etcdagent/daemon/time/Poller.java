@@ -57,7 +57,9 @@ public final class Poller {
         return poll(deadline, probe, condition, value -> {});
     }
 
-    /** Like {@link #poll(Deadline, Probe, Predicate)}, and passes each rejected value to the callback before sleeping. */
+    /**
+     * Like {@link #poll(Deadline, Probe, Predicate)}, and passes each rejected value to the callback before sleeping.
+     */
     public <T, X extends Exception> T poll(
             Deadline deadline, Probe<T, X> probe, Predicate<? super T> condition, Consumer<? super T> onRetry)
             throws X, InterruptedException {

@@ -143,7 +143,7 @@ final class RestartIT {
         assertEquals(Optional.empty(), remainingRecord);
     }
 
-    /** The supervisor may still have the stop in its queue, which a start cancels. */
+    /** systemd may still have a stop job queued, which only a start cancels. */
     @Test
     void restart_stopFails_isRevertedByStart() throws Exception {
         failingCalls.add("stop");
