@@ -116,8 +116,7 @@ final class HealthReportingIT {
                 TIMEOUT,
                 () -> peer.client().diagnosis(),
                 diagnosis -> diagnosis.healthy()
-                        && diagnosis.findings().stream()
-                                .allMatch(finding -> finding.id().equals("peer-unreachable")));
+                        && diagnosis.findings().stream().allMatch(finding -> finding.is(DiagnosisId.PEER_UNREACHABLE)));
         victim.runToSuccess(OperationKind.START);
     }
 

@@ -8,7 +8,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -107,7 +106,7 @@ final class RestartIT {
     private static void assertRefusalNames(TestAgent peer, Executable request) {
         AgentProblemException refusal = assertThrows(AgentProblemException.class, request);
         assertTrue(
-                refusal.gates().stream().map(GateView::name).anyMatch("others-healthy"::equals),
+                refusal.gates().stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY)),
                 refusal.gates().toString());
         assertTrue(
                 refusal.gates().stream().anyMatch(gate -> gate.evidence().contains(peer.name())),

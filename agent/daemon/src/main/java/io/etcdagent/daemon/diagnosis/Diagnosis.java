@@ -58,13 +58,8 @@ final class Diagnosis {
             List<ConditionResult> proof = evaluate(failure.proof(), evidence);
             if (!proof.isEmpty() && proof.stream().allMatch(ConditionResult::isMet)) {
                 boolean quotesExit = failure.kind() == Kind.EXIT || failure.kind() == Kind.FALLBACK;
-                matches.add(new Match(
-                        failure,
-                        quotesExit
-                                ? exitLine
-                                : line.filter(ignored -> evidence.change().isEmpty()),
-                        proof,
-                        true));
+                Optional<String> currentLine = evidence.change().isPresent() ? Optional.empty() : line;
+                matches.add(new Match(failure, quotesExit ? exitLine : currentLine, proof, true));
             } else if (line.isPresent()) {
                 List<ConditionResult> preconditions = evaluate(failure.preconditions(), evidence);
                 Optional<String> contradiction = evidence.change()

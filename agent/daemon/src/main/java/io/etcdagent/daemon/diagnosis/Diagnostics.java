@@ -188,7 +188,6 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
         try {
             current.addAll(unit.invocationLog(MAX_LOG_LINES));
             UnitState state = observation.unit().orElse(null);
-
             // An invocation that has exited has logged its own error.
             if (state != null
                     && isRecentlyAutoRestarted(state, observation.observedAt())

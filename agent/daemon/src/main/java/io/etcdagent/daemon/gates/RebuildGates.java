@@ -329,7 +329,7 @@ public final class RebuildGates {
                 : fail(
                         "This cluster is " + expected + ", but the request "
                                 + (provided == null ? "names no cluster" : "names " + provided) + ".",
-                        "Make sure that you are on the right host, then repeat the command with --confirm " + expected);
+                        "Make sure that you are on the right host.");
         return result.withRetry(new RetryOption("--confirm", expected));
     }
 

@@ -6,6 +6,7 @@ import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
+import static io.etcdagent.daemon.gates.GateMessages.UNLOCK;
 import static io.etcdagent.daemon.gates.GateMessages.labels;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
@@ -36,7 +37,7 @@ import java.util.function.Function;
 /** The gates for removing and replacing the dead local member. */
 public final class RecoverGates {
 
-    private static final NextStep SHOW_STEPS =
+    public static final NextStep SHOW_STEPS =
             new NextStep("To list the steps that resolve this", "etcd-agentctl diagnose");
 
     /** The gates in display order. */
@@ -119,10 +120,10 @@ public final class RecoverGates {
         record RepairedByRecovery(String id, String description) implements FailureCause {}
 
         /** A new member would have the same problem. */
-        record NotRepairedByRecovery(String id, String description, String remedy) implements FailureCause {}
+        record NotRepairedByRecovery(String id, String description) implements FailureCause {}
 
         /** Replacing the member may fix the problem, but the operator must decide. */
-        record OperatorDecision(String id, String description, String remedy) implements FailureCause {}
+        record OperatorDecision(String id, String description, List<NextStep> next) implements FailureCause {}
 
         /** The diagnosis found no known cause. */
         record Unknown(String description) implements FailureCause {}
@@ -158,8 +159,7 @@ public final class RecoverGates {
         GateResult result = StopGates.noOtherDisruption(record);
         return record instanceof RecordState.OwnedByOther
                 ? result.withAdvice(
-                        new NextStep("Repair that member first. On its host, run", "etcd-agentctl diagnose"),
-                        new NextStep("If that host is permanently lost", "etcd-agentctl unlock"))
+                        new NextStep("To repair that member first, run on its host", "etcd-agentctl diagnose"), UNLOCK)
                 : result;
     }
 
@@ -253,7 +253,7 @@ public final class RecoverGates {
         if (voters.size() < others.list().quorum()) {
             return fail(
                     "The cluster has two voters. " + labels(voters)
-                            + " has no quorum by itself, so it cannot remove or add a member.",
+                            + "  alone is not a quorum and cannot remove or add a member.",
                     "Start this member with its own data if an intact copy exists.",
                     new NextStep("Otherwise, on the other member's host", "etcd-agentctl rebuild"));
         }
@@ -323,13 +323,15 @@ public final class RecoverGates {
             return pass("Diagnosis " + repairable.id() + ": " + repairable.description());
         }
         if (cause instanceof FailureCause.OperatorDecision decision) {
-            return fail("Diagnosis " + decision.id() + ": " + decision.description(), decision.remedy());
+            return fail(
+                    "Diagnosis " + decision.id() + ": " + decision.description(),
+                    decision.next().toArray(NextStep[]::new));
         }
         if (cause instanceof FailureCause.NotRepairedByRecovery unrelated) {
             return fail(
                     "Diagnosis " + unrelated.id() + ": " + unrelated.description()
                             + " Replacing the member would not fix that.",
-                    unrelated.remedy());
+                    SHOW_STEPS);
         }
         return fail(
                         "Cannot determine why this member is down. " + ((FailureCause.Unknown) cause).description(),

@@ -110,7 +110,7 @@ public final class StartGates {
         if (expectation.commitIndex() > 0) {
             results.add(toView(GateId.DATA_NOT_BEHIND, dataNotBehind(cluster)));
         }
-        // NOSPACE is cluster-wide and says nothing about this member. Waiting for it would deadlock, because the alarm
+        // NOSPACE is cluster-wide and unrelated to this start. Waiting for it would deadlock, because the alarm
         // cannot be cleared while a member is down for maintenance.
         results.add(toView(GateId.NO_ALARM, StopGates.noAlarm(cluster, Set.of("NOSPACE"))));
         results.add(toView(GateId.SETTLED, settled(Gate.failed(results))));

@@ -10,6 +10,7 @@ import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
 import static io.etcdagent.daemon.gates.GateMessages.ENDPOINT_STATUS_COMMAND;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_LOCK;
+import static io.etcdagent.daemon.gates.GateMessages.UNLOCK;
 import static io.etcdagent.daemon.gates.GateMessages.join;
 import static io.etcdagent.daemon.gates.GateMessages.labels;
 import static io.etcdagent.daemon.gates.GateMessages.sentences;
@@ -402,9 +403,9 @@ public final class StopGates {
         }
         if (record instanceof RecordState.OwnedByOther other) {
             return fail(
-                    "There is a disruption record: " + other.description() + ".",
-                    "That member's agent removes the record once the member is healthy.",
-                    new NextStep("If it does not", "etcd-agentctl unlock"));
+                    other.description() + ".",
+                    new NextStep("To inspect the disruption record", "etcd-agentctl lock"),
+                    UNLOCK);
         }
         return fail(
                         "Cannot read the disruption record: " + ((RecordState.Unknown) record).reason() + ".",
@@ -430,7 +431,7 @@ public final class StopGates {
         }
         if (lock instanceof LockState.HeldByOther holder) {
             return fail(
-                    "The restart lock is held: " + holder.description() + ".",
+                    "The restart lock is held by " + holder.description() + ".",
                     "An operation that is requested now waits until the lock is released.",
                     SHOW_LOCK);
         }

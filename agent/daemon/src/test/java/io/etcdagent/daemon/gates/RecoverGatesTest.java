@@ -37,7 +37,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final DataState MOUNT_POINT = new DataState.Immovable("/data is a mount point", "adapt");
     private static final FailureCause UNKNOWN_CAUSE = new FailureCause.Unknown("The log shows no error.");
     private static final FailureCause DISK_FULL =
-            new FailureCause.NotRepairedByRecovery("no-space", "The disk is full.", "df -h");
+            new FailureCause.NotRepairedByRecovery("no-space", "The disk is full.");
 
     RecoverGatesTest() {
         super("unit-known cluster-reachable member-identified member-dead quorum-without-me"
@@ -277,7 +277,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 localDown().cause(DISK_FULL),
                 GateId.DATA_UNUSABLE,
                 "Diagnosis no-space: The disk is full. Replacing the member would not fix that.",
-                "df -h");
+                "etcd-agentctl diagnose");
         assertMessages(
                 localDown().cause(UNKNOWN_CAUSE),
                 GateId.DATA_UNUSABLE,
@@ -296,7 +296,7 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2),
                 GateId.QUORUM_WITHOUT_ME,
-                "m2 (8000000000000002) has no quorum by itself",
+                "m2 (8000000000000002) alone is not a quorum",
                 "on the other member's host: etcd-agentctl rebuild");
         // The single voter is a quorum and can add this node.
         assertMessages(

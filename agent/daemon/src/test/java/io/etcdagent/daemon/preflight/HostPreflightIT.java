@@ -181,8 +181,6 @@ final class HostPreflightIT {
                 + Files.writeString(directory.resolve("etcd.yml"), settings + extraLines.replace("\\n", "\n") + "\n");
     }
 
-    // --- Settings ---
-
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -324,8 +322,6 @@ final class HostPreflightIT {
         assertEquals(List.of(), check(view).restartBlockers());
     }
 
-    // --- force-new-cluster ---
-
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -367,8 +363,6 @@ final class HostPreflightIT {
         assertFalse(Files.exists(marker));
     }
 
-    // --- Version ---
-
     @ParameterizedTest
     @CsvSource({
         "3.4.23, 3.4.0, true",
@@ -394,8 +388,6 @@ final class HostPreflightIT {
 
         assertFinds(ClusterFixture.of(3).version(2, "3.2.0").cluster(), NO_DATA, VERSION_SKEW);
     }
-
-    // --- Data ---
 
     @Test
     void check_noData_passesOnlyWhenJoining() throws IOException {
@@ -518,8 +510,6 @@ final class HostPreflightIT {
         assertFalse(NextStartGate.checkReplacement(check(view), OperationKind.RECOVER)
                 .passed());
     }
-
-    // --- Peer URL and certificates ---
 
     @Test
     void check_changedPeerUrl_isMismatch() throws IOException {

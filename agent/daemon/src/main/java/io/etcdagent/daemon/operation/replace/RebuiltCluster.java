@@ -77,10 +77,13 @@ final class RebuiltCluster {
                     DiagnosisId.CLUSTER_REPLACED.wireName(),
                     "Cluster " + cluster.members().orElseThrow().clusterId().hex()
                             + " was not created by etcd-agentctl rebuild and may lack writes that exist on this node.",
-                    "To keep this node's cluster, stop etcd on the hosts of the other cluster,"
-                            + " then run here: etcd-agentctl start;"
-                            + " to discard this node's data, run: etcd-agentctl recover --yes"
-                            + " --override data-unusable --reason 'restored manually'");
+                    List.of(
+                            new NextStep(
+                                    "To keep this node's cluster, stop etcd on the hosts of the other one, then run",
+                                    "etcd-agentctl start"),
+                            new NextStep(
+                                    "To discard this node's data",
+                                    "etcd-agentctl recover --yes --override data-unusable --reason 'restored manually'")));
         }
         return new FailureCause.RepairedByRecovery(
                 DiagnosisId.CLUSTER_REBUILT.wireName(),

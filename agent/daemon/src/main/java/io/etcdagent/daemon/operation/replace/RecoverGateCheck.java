@@ -148,11 +148,12 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     private static FailureCause toFailureCause(FindingView finding) {
-        String steps = String.join("; ", finding.nextSteps());
+
         return switch (finding.recovery()) {
             case RECOMMENDED -> new FailureCause.RepairedByRecovery(finding.id(), finding.diagnosis());
-            case OPERATOR_DECISION -> new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), steps);
-            case NOT_RECOMMENDED -> new FailureCause.NotRepairedByRecovery(finding.id(), finding.diagnosis(), steps);
+            case OPERATOR_DECISION ->
+                new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), List.of(RecoverGates.SHOW_STEPS));
+            case NOT_RECOMMENDED -> new FailureCause.NotRepairedByRecovery(finding.id(), finding.diagnosis());
         };
     }
 }
