@@ -156,10 +156,12 @@ final class ClearAlarmIT {
         return agent.awaitResult(agent.submit(request(false)));
     }
 
-    private static void assertRefusedBy(String gateName, OperationView result) {
+    private static void assertRefusedBy(GateId gate, OperationView result) {
         assertEquals(OperationState.REFUSED, result.state(), result.message());
         assertEquals(
-                List.of(gateName), result.gates().stream().map(GateView::name).toList(), result.message());
+                List.of(gate.wireName()),
+                result.gates().stream().map(GateView::name).toList(),
+                result.message());
     }
 
     private static String memberId(TestAgent agent) throws AgentException {
@@ -226,12 +228,12 @@ final class ClearAlarmIT {
     @Test
     void clear_noAlarmCorruptAlarmOrLockHeld_isRefused() throws Exception {
         TestAgent coordinator = agents.get(1);
-        assertRefusedBy("no-space-alarm", clear(coordinator));
+        assertRefusedBy(GateId.NO_SPACE_ALARM, clear(coordinator));
 
         raise(newAlarm(agents.get(0), "NOSPACE"));
         Alarm corruptAlarm = newAlarm(agents.get(2), "CORRUPT");
         raise(corruptAlarm);
-        assertRefusedBy("no-other-alarm", clear(coordinator));
+        assertRefusedBy(GateId.NO_OTHER_ALARM, clear(coordinator));
         assertTrue(member().alarms(TIMEOUT).contains(corruptAlarm));
         member().disarm(corruptAlarm, TIMEOUT);
 
@@ -239,7 +241,7 @@ final class ClearAlarmIT {
         LeaseId lease = member().grantLease(Duration.ofMinutes(10), TIMEOUT);
         member().commit(Transaction.begin().put(keys.restartLockKey(lease), "an operator", lease), TIMEOUT);
         raise(newAlarm(agents.get(0), "NOSPACE"));
-        assertRefusedBy("lock-free", clear(coordinator));
+        assertRefusedBy(GateId.LOCK_FREE, clear(coordinator));
         member().revokeLease(lease, TIMEOUT);
         member().disarm(newAlarm(agents.get(0), "NOSPACE"), TIMEOUT);
     }
@@ -252,7 +254,7 @@ final class ClearAlarmIT {
         String pid = Long.toString(follower.etcd().orElseThrow().pid());
         Commands.run(List.of("kill", "-STOP", pid));
         try {
-            assertRefusedBy("all-members-healthy", clear(coordinator));
+            assertRefusedBy(GateId.ALL_MEMBERS_HEALTHY, clear(coordinator));
         } finally {
             Commands.run(List.of("kill", "-CONT", pid));
         }

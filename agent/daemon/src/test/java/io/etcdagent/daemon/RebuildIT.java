@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.OperationKind;
@@ -73,7 +74,7 @@ final class RebuildIT {
 
         OperationView wrongNameResult = first.awaitResult(first.submit(rebuild("another cluster")));
         assertEquals(OperationState.REFUSED, wrongNameResult.state(), wrongNameResult.message());
-        assertRefusedBy(rebuild(clusterName()).withOverrides(List.of()), "members-lost");
+        assertRefusedBy(rebuild(clusterName()).withOverrides(List.of()), GateId.MEMBERS_LOST);
         assertSucceeded(first.awaitResult(submitWithRetry(first, rebuild(clusterName()))));
         assertEquals("a value", readValue(first));
         assertEquals(1, memberCount());
@@ -98,7 +99,8 @@ final class RebuildIT {
         second.restoreEtcdBinary();
 
         assertSucceeded(second.awaitResult(submitWithRetry(
-                second, withOverrides(rebuild(clusterName()), "members-lost", "wal-applied", "latest-data"))));
+                second,
+                withOverrides(rebuild(clusterName()), GateId.MEMBERS_LOST, GateId.WAL_APPLIED, GateId.LATEST_DATA))));
         points.disarm();
         OperationView result = first.awaitResult(firstOperationId);
 
@@ -140,7 +142,7 @@ final class RebuildIT {
                 List.of("member")::equals);
 
         points.arm("move-aside.after");
-        submitWithRetry(first, withOverrides(rebuild(clusterName()), "members-lost", "wal-applied"));
+        submitWithRetry(first, withOverrides(rebuild(clusterName()), GateId.MEMBERS_LOST, GateId.WAL_APPLIED));
         points.awaitReached();
         for (String point : List.of("start.before", "etcd-start.after", "cleanup.before")) {
             first.kill();
@@ -175,7 +177,8 @@ final class RebuildIT {
 
         Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recoveryId + ".db");
         assertSucceeded(first.awaitResult(submitWithRetry(
-                first, withOverrides(rebuild(clusterName(), snapshot.toString()), "members-lost", "latest-data"))));
+                first,
+                withOverrides(rebuild(clusterName(), snapshot.toString()), GateId.MEMBERS_LOST, GateId.LATEST_DATA))));
 
         assertEquals("a value", readValue(first));
         assertEquals(1, memberCount());
@@ -187,7 +190,8 @@ final class RebuildIT {
         String backup = backUp();
         second.breakEtcd();
         third.breakEtcd();
-        OperationRequest request = withOverrides(rebuild(clusterName(), backup), "members-lost", "latest-data");
+        OperationRequest request =
+                withOverrides(rebuild(clusterName(), backup), GateId.MEMBERS_LOST, GateId.LATEST_DATA);
         assertSucceeded(first.awaitResult(submitWithRetry(first, request)));
         Etcdctl etcd = new Etcdctl(first.endpoint());
         write(first, 20);
@@ -228,11 +232,11 @@ final class RebuildIT {
         OperationRequest request = rebuild(clusterName(), backUp());
         write(first, 3);
         awaitHighWaterMark();
-        assertRefusedBy(request, "no-quorum", "latest-data");
+        assertRefusedBy(request, GateId.NO_QUORUM, GateId.LATEST_DATA);
         second.breakEtcd();
         third.breakEtcd();
-        assertRefusedBy(request, "latest-data");
-        assertSucceeded(first.awaitResult(submitWithRetry(first, withOverrides(request, "latest-data"))));
+        assertRefusedBy(request, GateId.LATEST_DATA);
+        assertSucceeded(first.awaitResult(submitWithRetry(first, withOverrides(request, GateId.LATEST_DATA))));
 
         second.restoreEtcdBinary();
         String oldCluster = second.client().health().cluster().id();
@@ -259,14 +263,16 @@ final class RebuildIT {
             Commands.run(List.of(
                     "sh", "-c", "kill -STOP " + agent.etcd().orElseThrow().pid()));
         }
-        assertRefusedBy(withOverrides(rebuild(clusterName()), "latest-data", "members-lost"), "no-quorum");
+        assertRefusedBy(
+                withOverrides(rebuild(clusterName()), GateId.LATEST_DATA, GateId.MEMBERS_LOST), GateId.NO_QUORUM);
 
         second.breakEtcd();
         third.breakEtcd();
         byte[] bytes = Files.readAllBytes(backup);
         bytes[bytes.length - 1] ^= 1;
         Files.write(backup, bytes);
-        assertRefusedBy(withOverrides(rebuild(clusterName(), backup.toString()), "latest-data"), "intact-data");
+        assertRefusedBy(
+                withOverrides(rebuild(clusterName(), backup.toString()), GateId.LATEST_DATA), GateId.INTACT_DATA);
 
         assertEquals(pid, first.etcd().orElseThrow().pid());
     }
@@ -282,12 +288,12 @@ final class RebuildIT {
         awaitHighWaterMark(second);
         second.breakEtcd();
         third.breakEtcd();
-        assertRefusedBy(withOverrides(rebuild(clusterName()), "wal-applied"), "latest-data");
+        assertRefusedBy(withOverrides(rebuild(clusterName()), GateId.WAL_APPLIED), GateId.LATEST_DATA);
 
         // Simulates a power failure that loses the last bbolt commits.
         Files.copy(backup, databaseFile, StandardCopyOption.REPLACE_EXISTING);
         FileTree initialFiles = FileTree.of(first.dataDirectory());
-        assertRefusedBy(withOverrides(rebuild(clusterName()), "latest-data"), "wal-applied");
+        assertRefusedBy(withOverrides(rebuild(clusterName()), GateId.LATEST_DATA), GateId.WAL_APPLIED);
 
         assertEquals(initialFiles, FileTree.of(first.dataDirectory()));
     }
@@ -301,7 +307,7 @@ final class RebuildIT {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-aside.after");
-        String operationId = first.submit(withOverrides(rebuild(clusterName()), "latest-data"));
+        String operationId = first.submit(withOverrides(rebuild(clusterName()), GateId.LATEST_DATA));
         points.awaitReached();
         first.kill();
         points.disarm();
@@ -339,19 +345,20 @@ final class RebuildIT {
         return Commands.writeScript(directory.resolve("etcd"), "exit 1");
     }
 
-    private void assertRefusedBy(OperationRequest request, String... gates) throws AgentException {
+    private void assertRefusedBy(OperationRequest request, GateId... gates) throws AgentException {
         OperationView result = first.awaitResult(submitWithRetry(first, request));
         assertEquals(OperationState.REFUSED, result.state(), result.message());
         assertEquals(
-                List.of(gates),
+                Stream.of(gates).map(GateId::wireName).toList(),
                 result.gates().stream().map(GateView::name).toList(),
                 result.gates().toString());
     }
 
-    private static OperationRequest withOverrides(OperationRequest request, String... gates) {
+    private static OperationRequest withOverrides(OperationRequest request, GateId... gates) {
         return request.withReason("a test")
-                .withOverrides(Stream.concat(Stream.of("members-lost"), Stream.of(gates))
+                .withOverrides(Stream.concat(Stream.of(GateId.MEMBERS_LOST), Stream.of(gates))
                         .distinct()
+                        .map(GateId::wireName)
                         .toList());
     }
 

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SharedClusterExtension;
-import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.LockView.HolderView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -125,7 +125,7 @@ final class RolloutExecutionIT {
         RolloutMemberView failedMember = RolloutTracker.memberView(first, paused);
         assertEquals(RolloutMemberState.FAILED, failedMember.state());
         assertTrue(
-                isBlockedBy("others-healthy", failedMember),
+                isBlockedBy(GateId.OTHERS_HEALTHY, failedMember),
                 failedMember.gates().toString());
         assertEquals(List.of(), observer.stoppedMembers());
         last.client().abortRollout(new RolloutChangeRequest(rollout.id(), "cleanup"));
@@ -133,8 +133,8 @@ final class RolloutExecutionIT {
         first.restart();
     }
 
-    private static boolean isBlockedBy(String gate, RolloutMemberView member) {
-        return member.gates().stream().map(GateView::name).anyMatch(gate::equals);
+    private static boolean isBlockedBy(GateId id, RolloutMemberView member) {
+        return member.gates().stream().anyMatch(gate -> gate.is(id));
     }
 
     @Test
@@ -185,7 +185,7 @@ final class RolloutExecutionIT {
                         .anyMatch(note -> note.contains(learnerId) && note.contains("is not included")));
         points.disarm();
 
-        rollout.await("the failed gate is reported", first, member -> isBlockedBy("no-learner-joining", member));
+        rollout.await("the failed gate is reported", first, member -> isBlockedBy(GateId.NO_LEARNER_JOINING, member));
         assertEquals(List.of(), observer.stoppedMembers());
         etcdctl.removeMember(learnerId, TIMEOUT);
 
