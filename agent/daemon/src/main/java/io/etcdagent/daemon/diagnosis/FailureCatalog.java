@@ -18,7 +18,6 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
-import io.etcdagent.daemon.diagnosis.Failure.Builder;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisId;
@@ -642,8 +641,8 @@ final class FailureCatalog {
 
     private FailureCatalog() {}
 
-    private static Builder failure(DiagnosisId id, Severity severity) {
-        return new Builder(id, severity);
+    private static Failure.Builder failure(DiagnosisId id, Severity severity) {
+        return new Failure.Builder(id, severity);
     }
 
     /** A failure that a log line mentions, with the character range of the match. */
