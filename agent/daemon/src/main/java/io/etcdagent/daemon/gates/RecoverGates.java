@@ -253,7 +253,7 @@ public final class RecoverGates {
         if (voters.size() < others.list().quorum()) {
             return fail(
                     "The cluster has two voters. " + labels(voters)
-                            + "  alone is not a quorum and cannot remove or add a member.",
+                            + " alone is not a quorum and cannot remove or add a member.",
                     "Start this member with its own data if an intact copy exists.",
                     new NextStep("Otherwise, on the other member's host", "etcd-agentctl rebuild"));
         }
