@@ -187,7 +187,7 @@ public final class ClusterServices {
     }
 
     private List<EtcdConnection> localMemberLast() {
-        return latestView().endpointsOthersFirst(config.endpoint()).stream()
+        return latestView().endpointsRemoteFirst(config.endpoint()).stream()
                 .map(host.connections()::get)
                 .toList();
     }

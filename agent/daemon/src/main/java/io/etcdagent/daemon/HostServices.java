@@ -78,7 +78,7 @@ final class HostServices implements AgentCore.Extension {
                 CoreConfig.bootstrapPeers(config).clientUrls(),
                 cluster::latestView,
                 members -> {
-                    cluster.probe().moveTo(members);
+                    cluster.probe().switchTo(members);
                     health.refreshOrUnknown();
                 },
                 health::refreshOrUnknown,
@@ -200,7 +200,7 @@ final class HostServices implements AgentCore.Extension {
 
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
     private ClusterView followRestore(ClusterView view) {
-        rollbacks.acceptedSuccessor(view).ifPresent(cluster.probe()::moveTo);
+        rollbacks.acceptedSuccessor(view).ifPresent(cluster.probe()::switchTo);
         return view;
     }
 

@@ -95,7 +95,7 @@ class ChildProcessPlatform extends Platform {
         UnitState state = unit.state();
         if (state.isDown()) {
             log.info("Starting {}", unit.name());
-            history.aboutToStart(state);
+            history.beforeStart(state);
             try {
                 unit.start();
             } catch (UnitException e) {

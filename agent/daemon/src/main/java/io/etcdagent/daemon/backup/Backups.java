@@ -265,7 +265,7 @@ public final class Backups implements AutoCloseable {
         List<MemberId> order = cluster.observations().stream()
                 .filter(observation -> !observation.member().learner()
                         && cluster.isServing(observation.member())
-                        && !cluster.rolledBack()
+                        && !cluster.rolledBackMembers()
                                 .containsKey(observation.member().id()))
                 .sorted(Comparator.comparing(MemberObservation::isLeader)
                         .thenComparing(

@@ -45,7 +45,7 @@ import org.slf4j.LoggerFactory;
  * endpoint, regardless of the URLs it advertises. Responses from a different cluster than the cached one are reported
  * and otherwise ignored.
  *
- * <p>Not thread-safe, except for {@link #moveTo}.
+ * <p>Not thread-safe, except for {@link #switchTo}.
  */
 public final class ClusterProbe {
 
@@ -101,7 +101,7 @@ public final class ClusterProbe {
             return new ProbeTarget(Optional.of(member.id()), member.clientUrls());
         }
 
-        private ProbeResponse responseFrom(Map<ProbeTarget, ProbeResponse> responses) {
+        private ProbeResponse findResponse(Map<ProbeTarget, ProbeResponse> responses) {
             return responses.getOrDefault(this, noResponse(Optional.of("not probed")));
         }
 
@@ -138,8 +138,9 @@ public final class ClusterProbe {
             Set<URI> misdirected) {
 
         private MemberObservation toObservation(Member member) {
-            Liveness liveness = status.isPresent() || tlsFailure.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN;
-            return new MemberObservation(member, endpoint, status, readFailure, statusFailure, liveness, tlsFailure);
+            Liveness probeLiveness = status.isPresent() || tlsFailure.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN;
+            return new MemberObservation(
+                    member, endpoint, status, readFailure, statusFailure, probeLiveness, tlsFailure);
         }
 
         /**
@@ -167,7 +168,7 @@ public final class ClusterProbe {
     private @Nullable ClusterView lastView;
 
     /** The cluster to switch to at the next probe, if any. */
-    private final AtomicReference<Optional<MemberList>> pendingMove = new AtomicReference<>(Optional.empty());
+    private final AtomicReference<Optional<MemberList>> pendingSwitch = new AtomicReference<>(Optional.empty());
 
     /**
      * Creates a probe.
@@ -193,8 +194,8 @@ public final class ClusterProbe {
     }
 
     /** Switches to the given cluster at the next probe, replacing the cached one. Thread-safe. */
-    public void moveTo(MemberList members) {
-        pendingMove.set(Optional.of(members));
+    public void switchTo(MemberList members) {
+        pendingSwitch.set(Optional.of(members));
     }
 
     /** Probes all members and reads the alarms. Use this for decisions. */
@@ -249,20 +250,20 @@ public final class ClusterProbe {
     }
 
     private ClusterView probe(boolean withAlarms) throws InterruptedException {
-        pendingMove.getAndSet(Optional.empty()).ifPresent(cache::moveTo);
+        pendingSwitch.getAndSet(Optional.empty()).ifPresent(cache::switchTo);
         Deadline deadline = time.after(PROBE_TIMEOUT);
         ProbeTarget localTarget = localTarget();
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         queryAll(Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())), responses, deadline);
         Optional<ClusterMismatch> mismatch =
-                localTarget.responseFrom(responses).status().flatMap(this::detectMismatch);
+                localTarget.findResponse(responses).status().flatMap(this::detectMismatch);
         if (mismatch.isPresent()) {
             // Discard the response, because it describes a different cluster.
             String reason = "member " + mismatch.get().member().hex() + " of another cluster ("
                     + mismatch.get().actualCluster().hex() + ") responds at the local endpoint";
             responses.put(localTarget, localTarget.noResponse(Optional.of(reason)));
         }
-        ProbeResponse localResponse = localTarget.responseFrom(responses);
+        ProbeResponse localResponse = localTarget.findResponse(responses);
         localResponse.status().map(MemberStatus::memberId).ifPresent(cache::updateLocalId);
 
         Optional<MemberList> bestList = selectMemberList(localResponse, responses.values());
@@ -276,7 +277,7 @@ public final class ClusterProbe {
         }
         List<MemberObservation> observations = new ArrayList<>();
         for (Member member : list.map(MemberList::members).orElse(List.of())) {
-            observations.add(targetFor(member).responseFrom(responses).toObservation(member));
+            observations.add(targetFor(member).findResponse(responses).toObservation(member));
         }
         AlarmsResult alarms = list.isPresent()
                 ? readAlarms(observations, withAlarms, deadline)
@@ -321,11 +322,11 @@ public final class ClusterProbe {
         List<Callable<Liveness>> probes = new ArrayList<>();
         for (MemberObservation observation : unreachable) {
             ProbeTarget target = targetFor(observation.member());
-            Set<URI> misdirected = target.responseFrom(responses).misdirected();
+            Set<URI> misdirected = target.findResponse(responses).misdirected();
             List<URI> urls = Stream.concat(observation.member().peerUrls().stream(), target.endpoints().stream())
                     .filter(url -> !misdirected.contains(url))
                     .toList();
-            probes.add(() -> liveness(urls, deadline));
+            probes.add(() -> probeLiveness(urls, deadline));
         }
         List<Future<Liveness>> results =
                 executor.invokeAll(probes, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
@@ -341,7 +342,7 @@ public final class ClusterProbe {
         }
     }
 
-    private Liveness liveness(List<URI> urls, Deadline deadline) {
+    private Liveness probeLiveness(List<URI> urls, Deadline deadline) {
         boolean allRefused = !urls.isEmpty();
         for (URI url : urls) {
             PortState state = connections.probePort(url, deadline.remainingAtMost(PORT_TIMEOUT));
@@ -369,13 +370,14 @@ public final class ClusterProbe {
      * time.
      */
     private Optional<MemberList> selectMemberList(ProbeResponse localResponse, Collection<ProbeResponse> responses) {
-        return Stream.of(
-                        responses.stream().map(ProbeResponse::confirmedList),
-                        Stream.of(localResponse.list(), cache.list()),
-                        responses.stream().map(ProbeResponse::list))
-                .flatMap(lists -> lists)
-                .flatMap(Optional::stream)
-                .findFirst();
+        return responses.stream()
+                .flatMap(response -> response.confirmedList().stream())
+                .findFirst()
+                .or(localResponse::list)
+                .or(cache::list)
+                .or(() -> responses.stream()
+                        .flatMap(response -> response.list().stream())
+                        .findFirst());
     }
 
     /** Returns whether at least one list was confirmed and all confirmed lists equal the given one. */
@@ -529,10 +531,10 @@ public final class ClusterProbe {
      * @param force whether to read the alarms even if the statuses show that there are none
      */
     private AlarmsResult readAlarms(List<MemberObservation> observations, boolean force, Deadline deadline) {
-        boolean noAlarmsPossible = observations.stream()
+        boolean alarmFree = observations.stream()
                 .allMatch(observation -> observation.isHealthy()
                         && observation.status().orElseThrow().isKnownAlarmFree());
-        if (noAlarmsPossible && !force) {
+        if (alarmFree && !force) {
             return new AlarmsResult(List.of(), Optional.empty());
         }
         String failure = "no healthy member is available";

@@ -193,7 +193,7 @@ public record ClusterView(
     }
 
     /** Returns the rolled-back members. See {@link DataLoss#members}. */
-    public Map<MemberId, String> rolledBack() {
+    public Map<MemberId, String> rolledBackMembers() {
         return dataLoss.members();
     }
 
@@ -218,7 +218,7 @@ public record ClusterView(
     }
 
     /** Returns the mismatched cluster at the local endpoint, if it is the only live cluster. */
-    public Optional<OtherCluster> replacement() {
+    public Optional<OtherCluster> replacementCluster() {
         if (clusterMismatch.isEmpty() || isSplit()) {
             return Optional.empty();
         }
@@ -241,11 +241,11 @@ public record ClusterView(
      * Returns whether a majority of the voters fail the TLS handshake. They may still have a quorum over their
      * established connections.
      */
-    public boolean isQuorumHiddenByTls() {
-        long hidden = clientTlsFailures().keySet().stream()
+    public boolean isMajorityFailingTls() {
+        long failingVoters = clientTlsFailures().keySet().stream()
                 .filter(member -> !member.learner())
                 .count();
-        return members.isPresent() && hidden >= members.get().quorum();
+        return members.isPresent() && failingVoters >= members.get().quorum();
     }
 
     boolean isFullyHealthy() {
@@ -265,7 +265,7 @@ public record ClusterView(
      *
      * @return distinct endpoints, always including the local one
      */
-    public List<URI> endpointsOthersFirst(URI localEndpoint) {
+    public List<URI> endpointsRemoteFirst(URI localEndpoint) {
         return Stream.concat(
                         observations.stream()
                                 .filter(observation -> !isLocal(observation.member()))
@@ -330,17 +330,18 @@ public record ClusterView(
     }
 
     /**
-     * Returns whether the member itself responds and, if it is a voter, serves linearizable reads. This is stricter than {@link
-     * MemberObservation#isHealthy}: the response must come from the expected member in the expected cluster. If several members
-     * advertise {@code localhost}, for example, a single member responds for all of them.
+     * Returns whether the member itself responds and, if it is a voter, serves linearizable reads. This is stricter
+     * than {@link MemberObservation#isHealthy}: the response must come from the expected member in the expected
+     * cluster. If several members advertise {@code localhost}, for example, a single member responds for all of them.
      */
     public boolean isServing(Member member) {
         return unavailableReason(member).isEmpty();
     }
 
     /**
-     * Returns why the member is unhealthy, as a sentence that names it and has no final period. No member counts as healthy
-     * while the cluster has lost acknowledged writes, because stopping one could remove the last copy of them.
+     * Returns why the member is unhealthy, as a sentence that names the member and has no final period. All members are
+     * unhealthy while the cluster has lost acknowledged writes, because stopping one could remove the last copy of
+     * those writes.
      */
     public Optional<String> unhealthyReason(Member member) {
         List<String> problems = problems(member);
@@ -353,11 +354,12 @@ public record ClusterView(
     }
 
     /**
-     * Returns the problems of the member itself, as sentences without a final period. A rolled-back member is unhealthy even
-     * if it is serving, because it may be missing acknowledged writes.
+     * Returns the member's own problems, as sentences without a final period. A rolled-back member is unhealthy even if
+     * it is serving, because it may be missing acknowledged writes.
      */
     List<String> problems(Member member) {
-        return Stream.concat(Stream.ofNullable(rolledBack().get(member.id())), unavailableReason(member).stream())
+        return Stream.concat(
+                        Stream.ofNullable(rolledBackMembers().get(member.id())), unavailableReason(member).stream())
                 .toList();
     }
 
@@ -390,6 +392,7 @@ public record ClusterView(
         }
         return Optional.empty();
     }
+
     /** Builds a {@link ClusterView}. */
     public static final class Builder {
 

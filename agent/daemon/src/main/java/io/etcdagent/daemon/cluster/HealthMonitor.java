@@ -97,7 +97,7 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     private record Waiter(Purpose purpose, Time.Signal checkFinished) {}
-    /** The parts of the cluster's health whose changes are logged. Excludes the messages, which contain ages. */
+    /** The parts of the cluster's health whose changes are logged. Excludes the messages, which contain timings. */
     private record HealthSummary(
             Verdict verdict, int reasonCount, Map<MemberId, MemberVerdict> unhealthyMembers, List<Alarm> alarms) {
 
@@ -121,7 +121,7 @@ public final class HealthMonitor implements AutoCloseable {
     private final Time time;
     private final Loop loop;
 
-    // Guarded by this. Checks are numbered when they start, because a result is only as fresh as its start.
+    // Guarded by this. Checks are numbered when they start, because a result may reflect the state at that time.
     private long lastStarted;
     private long lastSucceeded;
     private long lastFailed;
@@ -155,7 +155,7 @@ public final class HealthMonitor implements AutoCloseable {
         this.interval = interval;
         this.time = time;
         this.loop = new Loop("health", this::runCheck, time);
-        this.latest = unknown("the first health check has not completed yet");
+        this.latest = unknownObservation("the first health check has not completed yet");
         this.latestFull = latest;
     }
 
@@ -204,14 +204,14 @@ public final class HealthMonitor implements AutoCloseable {
             return refresh(REFRESH_TIMEOUT);
         } catch (HealthCheckException e) {
             log.warn("{}", e.getMessage());
-            return unknown(String.valueOf(e.getMessage()));
+            return unknownObservation(String.valueOf(e.getMessage()));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return unknown("the agent is shutting down");
+            return unknownObservation("the agent is shutting down");
         }
     }
 
-    private HealthObservation unknown(String reason) {
+    private HealthObservation unknownObservation(String reason) {
         return HealthObservation.unknown(time.now(), time.nanos(), reason);
     }
 
@@ -329,7 +329,7 @@ public final class HealthMonitor implements AutoCloseable {
             latestFull = observation;
         }
         boolean localResponded = view.localId().flatMap(view::status).isPresent();
-        // If etcd did not respond, its process may be shutting down, which only systemd knows.
+        // If etcd did not respond, its process may be shutting down, so query systemd again.
         return queryUnit || localResponded ? observation : toObservation(readUnitStatus(), view);
     }
 

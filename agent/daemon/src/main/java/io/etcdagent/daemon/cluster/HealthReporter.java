@@ -109,12 +109,12 @@ public final class HealthReporter {
         boolean available = !view.servingVoters().isEmpty();
         if (!available && !view.isListStale() && view.statusByMember().isEmpty()) {
             reasons.add("The cluster has a quorum, but no voter accepts new connections.");
-        } else if (!available && !view.isQuorumHiddenByTls()) {
+        } else if (!available && !view.isMajorityFailingTls()) {
             reasons.add("No voter serves linearizable reads: the quorum (" + list.quorum() + " of "
                     + list.voters().size() + ") is lost or unreachable from this node.");
         }
         list.members().stream()
-                .sorted(Comparator.comparing(member -> !view.rolledBack().containsKey(member.id())))
+                .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
                 .forEach(member -> reasons.addAll(memberProblems(view, member)));
         Map<Member, MemberStatus> statuses = view.statusByMember();
         addLeaderReasons(view, statuses, reasons);
@@ -142,12 +142,12 @@ public final class HealthReporter {
     }
 
     /**
-     * Returns the most severe findings, worst first. They count against both the cluster and this node, so that they
-     * lead the report whichever verdict is worse.
+     * Returns the most severe findings, worst first. They apply to both the cluster and this node, so they appear first
+     * in the report regardless of which verdict is worse.
      */
     private List<String> clusterWideFindings(ClusterView cluster) {
         List<String> reasons = new ArrayList<>();
-        OtherClusters.conflict(cluster, node.unitName())
+        OtherClusters.findConflict(cluster, node.unitName())
                 .ifPresent(conflict -> reasons.addAll(List.of(conflict.cause(), "Next: " + conflict.remedy())));
         cluster.dataLoss().cluster().ifPresent(reasons::add);
         TlsAdvice.forClients(cluster)
@@ -206,16 +206,16 @@ public final class HealthReporter {
     }
 
     private static MemberHealth member(MemberObservation observation, ClusterView view) {
-        Member member = observation.member();
-        Optional<String> unhealthyReason = view.unhealthyReason(member);
+        Member memberHealth = observation.member();
+        Optional<String> unhealthyReason = view.unhealthyReason(memberHealth);
         Optional<MemberStatus> status = observation.status();
         return new MemberHealth(
-                member.id().hex(),
-                member.name(),
+                memberHealth.id().hex(),
+                memberHealth.name(),
                 observation.endpoint().map(URI::toString).orElse(null),
                 verdict(observation, view),
                 status.map(MemberStatus::isLeader).orElse(false),
-                member.learner(),
+                memberHealth.learner(),
                 status.map(MemberStatus::raftIndex).orElse(0L),
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L),
                 status.map(MemberStatus::dbSize).orElse(0L),
@@ -226,7 +226,7 @@ public final class HealthReporter {
 
     static MemberVerdict verdict(MemberObservation observation, ClusterView view) {
         Member member = observation.member();
-        if (view.rolledBack().containsKey(member.id())) {
+        if (view.rolledBackMembers().containsKey(member.id())) {
             return MemberVerdict.ROLLED_BACK;
         }
         if (!member.isStarted()) {
@@ -308,14 +308,15 @@ public final class HealthReporter {
     private static List<String> memberProblems(ClusterView view, Member member) {
         List<String> reasons = new ArrayList<>();
         view.problems(member).forEach(problem -> reasons.add(problem + "."));
-        if (view.rolledBack().containsKey(member.id())) {
+        if (view.rolledBackMembers().containsKey(member.id())) {
             reasons.add("Next: " + RollbackDetector.remedy(member.name()));
         }
         return reasons;
     }
 
-    private UnitView unit(Optional<UnitState> unit) {
-        return unit.map(state -> new UnitView(
+    private UnitView unit(Optional<UnitState> toUnitView) {
+        return toUnitView
+                .map(state -> new UnitView(
                         node.unitName(),
                         node.unitKind(),
                         state.activeState().wireName(),

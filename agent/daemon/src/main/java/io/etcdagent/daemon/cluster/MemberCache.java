@@ -20,7 +20,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Persists the last known member list and the local member ID. This lets the agent find the other members when it
  * starts while the local member is down, and detect that etcd was started with another cluster's data. Once a list is
- * cached, only {@link #moveTo} can replace it with that of a different cluster.
+ * cached, only {@link #switchTo} can replace it with that of a different cluster.
  *
  * <p>Not thread-safe.
  */
@@ -43,10 +43,10 @@ public final class MemberCache {
     public record PersistedMembers(
             String clusterId, @Nullable String localId, String confirmedAt, List<PersistedMember> members) {
 
-        private MemberList list() {
+        private MemberList toMemberList() {
             return new MemberList(
                     ClusterId.parse(clusterId),
-                    members.stream().map(PersistedMember::member).toList());
+                    members.stream().map(PersistedMember::toMember).toList());
         }
     }
 
@@ -55,16 +55,16 @@ public final class MemberCache {
     public record PersistedMember(
             String id, String name, List<String> peerUrls, List<String> clientUrls, boolean learner) {
 
-        private static PersistedMember of(Member member) {
+        private static PersistedMember of(Member toMember) {
             return new PersistedMember(
-                    member.id().hex(),
-                    member.name(),
-                    member.peerUrls().stream().map(URI::toString).toList(),
-                    member.clientUrls().stream().map(URI::toString).toList(),
-                    member.learner());
+                    toMember.id().hex(),
+                    toMember.name(),
+                    toMember.peerUrls().stream().map(URI::toString).toList(),
+                    toMember.clientUrls().stream().map(URI::toString).toList(),
+                    toMember.learner());
         }
 
-        private Member member() {
+        private Member toMember() {
             return new Member(
                     MemberId.parse(id),
                     name,
@@ -89,7 +89,7 @@ public final class MemberCache {
         this.file = new StateFile<>(stateDirectory.resolve(FILE_NAME), PersistedMembers.class);
         this.time = time;
         Optional<Snapshot> snapshot = file.read(stored -> new Snapshot(
-                stored.list(),
+                stored.toMemberList(),
                 Optional.ofNullable(stored.localId()).map(MemberId::parse),
                 Instant.parse(stored.confirmedAt())));
         this.list = snapshot.map(Snapshot::list).orElse(null);
@@ -160,7 +160,7 @@ public final class MemberCache {
     }
 
     /** Switches to the cluster of the given list. The previous cluster's file is moved aside. */
-    void moveTo(MemberList newList) {
+    void switchTo(MemberList newList) {
         if (list != null && !list.clusterId().equals(newList.clusterId())) {
             file.moveAside("cluster-" + list.clusterId().hex());
             list = null;

@@ -34,9 +34,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects other clusters at the addresses of this cluster's members. One exists after a rebuild, until all nodes have
- * joined it. A split brain arises if the old quorum returns after a rebuild, if the cluster is rebuilt twice
- * concurrently, or if a single member is restored or forked.
+ * Detects other clusters at the addresses of this cluster's members. A second cluster is expected after a rebuild,
+ * until all nodes have joined it. A split brain arises if the old quorum returns after a rebuild, if the cluster is
+ * rebuilt twice concurrently, or if a single member is restored or forked.
  *
  * <p>Addresses that may time out are scanned on a dedicated thread. Each health check then verifies the results of that
  * scan and any unexpected responses from members' endpoints.
@@ -45,7 +45,7 @@ public final class OtherClusters implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(OtherClusters.class);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
-    private static final Duration SEARCH_INTERVAL = Duration.ofSeconds(5);
+    private static final Duration SCAN_INTERVAL = Duration.ofSeconds(5);
 
     /** How long to skip an address that turned out to be an alias of a member of this cluster. */
     private static final Duration ALIAS_MAX_AGE = Duration.ofMinutes(1);
@@ -59,19 +59,19 @@ public final class OtherClusters implements AutoCloseable {
     private final Time time;
 
     /** The endpoints of all members seen since the agent started. A fork drops them from its member list. */
-    private final Set<URI> formerMembers = ConcurrentHashMap.newKeySet();
+    private final Set<URI> knownEndpoints = ConcurrentHashMap.newKeySet();
 
     private final Map<URI, Deadline> aliases = new ConcurrentHashMap<>();
 
     /** The endpoints at which the last scan found other clusters. */
-    private volatile Set<URI> suspects = Set.of();
+    private volatile Set<URI> suspectEndpoints = Set.of();
 
     /**
      * Creates a detector.
      *
      * @param peers the guessed client URLs of the other members in etcd's configuration
      * @param cluster supplies the latest view of this node's cluster
-     * @param switchCluster moves the agent to another cluster, and blocks until that cluster has been checked
+     * @param switchCluster switches the agent to another cluster, and blocks until that cluster has been checked
      * @param observer runs a new health check
      */
     public OtherClusters(
@@ -96,16 +96,16 @@ public final class OtherClusters implements AutoCloseable {
 
     private Duration poll() {
         scan();
-        return SEARCH_INTERVAL;
+        return SCAN_INTERVAL;
     }
 
     /** Queries all candidate endpoints that are not serving this cluster. A healthy cluster has none. */
     public Map<URI, MemberList> scan() {
         ClusterView view = cluster.get();
         Set<URI> urls = new LinkedHashSet<>(peers);
-        urls.addAll(formerMembers);
+        urls.addAll(knownEndpoints);
         for (MemberObservation observation : view.observations()) {
-            observation.endpoint().ifPresent(formerMembers::add);
+            observation.endpoint().ifPresent(knownEndpoints::add);
             if (view.isServing(observation.member())) {
                 observation.endpoint().ifPresent(urls::remove);
             } else {
@@ -121,14 +121,14 @@ public final class OtherClusters implements AutoCloseable {
         urls.removeAll(aliases.keySet());
         Map<URI, MemberList> others = new TreeMap<>();
         search(view, urls).forEach(otherCluster -> others.put(otherCluster.endpoint(), otherCluster.members()));
-        suspects = Set.copyOf(others.keySet());
+        suspectEndpoints = Set.copyOf(others.keySet());
         return others;
     }
 
-    /** Returns the view with the live other clusters added. Makes no calls unless there is a sign of one. */
+    /** Returns the view with any other live clusters added. Makes no requests unless another cluster is suspected. */
     public ClusterView annotate(ClusterView view) {
         Optional<ClusterId> clusterId = view.members().map(MemberList::clusterId);
-        Set<URI> urls = new TreeSet<>(suspects);
+        Set<URI> urls = new TreeSet<>(suspectEndpoints);
         for (MemberObservation observation : view.observations()) {
             // If voters serve reads but the list is unconfirmed, they returned different lists.
             boolean disagrees = view.isListStale()
@@ -164,7 +164,7 @@ public final class OtherClusters implements AutoCloseable {
                     continue;
                 }
                 // Throws if the member has no quorum, in which case it is not a live cluster.
-                list = confirmedList(url);
+                list = fetchConfirmedList(url);
                 boolean isOther = list.clusterId().equals(currentList.clusterId())
                         ? isFork(view, url, list)
                         : peers.contains(url) || isEndpoint(view, url) || isRebuiltFrom(currentList, list);
@@ -183,10 +183,10 @@ public final class OtherClusters implements AutoCloseable {
                 .anyMatch(observation -> url.equals(observation.endpoint().orElse(null)));
     }
 
-    private MemberList confirmedList(URI url) throws EtcdException {
-        EtcdConnection member = connections.get(url);
-        member.linearizableRead(CALL_TIMEOUT);
-        return member.members(CALL_TIMEOUT);
+    private MemberList fetchConfirmedList(URI url) throws EtcdException {
+        EtcdConnection connection = connections.get(url);
+        connection.linearizableRead(CALL_TIMEOUT);
+        return connection.members(CALL_TIMEOUT);
     }
 
     /**
@@ -206,15 +206,15 @@ public final class OtherClusters implements AutoCloseable {
             URI endpoint = view.observation(voter.id())
                     .flatMap(MemberObservation::endpoint)
                     .orElseThrow();
-            if (confirmedList(endpoint).equals(currentList)) {
-                return confirmedList(url).equals(list);
+            if (fetchConfirmedList(endpoint).equals(currentList)) {
+                return fetchConfirmedList(url).equals(list);
             }
         }
         return false;
     }
 
     /** Returns the conflict with the other clusters in the view, or empty if there are none. */
-    public static Optional<Conflict> conflict(ClusterView view, String unit) {
+    public static Optional<Conflict> findConflict(ClusterView view, String unit) {
         if (view.otherClusters().isEmpty()) {
             return Optional.empty();
         }
@@ -260,8 +260,11 @@ public final class OtherClusters implements AutoCloseable {
                         + " ETCD_INITIAL_CLUSTER, then run: systemctl restart etcd-agent"));
     }
 
-    /** Returns the live cluster that was rebuilt from the one in the view, if the latter has no quorum. */
-    public static Optional<OtherCluster> successor(ClusterView view) {
+    /**
+     * Returns the live cluster that was rebuilt from the view's cluster, provided that the view's cluster has no
+     * quorum.
+     */
+    public static Optional<OtherCluster> findSuccessor(ClusterView view) {
         if (view.members().isEmpty() || !view.servingVoters().isEmpty()) {
             return Optional.empty();
         }
@@ -292,13 +295,13 @@ public final class OtherClusters implements AutoCloseable {
                 .collect(Collectors.joining(", "));
     }
 
-    /** Moves the agent to the rebuilt cluster, if there is one. Called when an operator asks the member to join it. */
+    /** Switches the agent to the rebuilt cluster, if there is one. Called when an operator requests a rejoin. */
     public void followRebuiltCluster() {
         findRebuiltCluster().ifPresent(otherCluster -> {
             log.warn(
                     "This node's cluster has no quorum. Switching to the rebuilt cluster {}",
                     otherCluster.clusterId().hex());
-            moveTo(otherCluster);
+            switchTo(otherCluster);
         });
     }
 
@@ -384,15 +387,15 @@ public final class OtherClusters implements AutoCloseable {
                 Optional.of(failure));
     }
 
-    /** Moves the agent to the given cluster, replacing the cached one. */
-    public void moveTo(MemberList members) {
+    /** Switches the agent to the given cluster, replacing the cached one. */
+    public void switchTo(MemberList members) {
         switchCluster.accept(members);
     }
 
     /** Returns the health check that reports other clusters, or empty if there are none. */
     public Optional<CheckView> check(String unit) {
         ClusterView view = cluster.get();
-        return conflict(view, unit)
+        return findConflict(view, unit)
                 .map(conflict -> new CheckView(
                         "other-cluster",
                         view.isSplit() ? CheckState.CRITICAL : CheckState.WARNING,

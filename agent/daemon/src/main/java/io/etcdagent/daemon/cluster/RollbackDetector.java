@@ -84,7 +84,10 @@ public final class RollbackDetector implements AutoCloseable {
     /** Timeout of a request that may fail over between members. */
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
-    /** Raft logs its state early in an invocation. This exceeds what etcd logs before the agent reads the log. */
+    /**
+     * Raft logs its state early during startup. This limit exceeds the number of lines that etcd writes before the
+     * agent reads the log.
+     */
     private static final int MAX_LOG_LINES = 2000;
 
     /**
@@ -284,10 +287,10 @@ public final class RollbackDetector implements AutoCloseable {
     private @Nullable Acceptance acceptance;
 
     /** When this process applied the acceptance. Older observations may show the discarded data. */
-    private @Nullable Long acceptedNanos;
+    private @Nullable Long acceptedAtNanos;
 
-    private @Nullable HealthObservation previous;
-    private @Nullable HealthObservation latest;
+    private @Nullable HealthObservation previousObservation;
+    private @Nullable HealthObservation latestObservation;
     private @Nullable Startup startup;
     private PersistedState savedState;
     private Deadline nextPublish;
@@ -362,21 +365,21 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** Clears the accepted marks and findings, unless this or a later acceptance was already applied. Thread-safe. */
-    public synchronized void apply(Acceptance accepted) {
-        if (!accepted.clusterId().equals(clusterId) || accepted.generation() <= acceptedGeneration()) {
+    public synchronized void apply(Acceptance newAcceptance) {
+        if (!newAcceptance.clusterId().equals(clusterId) || newAcceptance.generation() <= acceptedGeneration()) {
             return;
         }
-        log.warn("{} accepted the cluster's current data: {}", accepted.acceptedBy(), accepted.reason());
-        acceptance = accepted;
-        acceptedNanos = time.nanos();
+        log.warn("{} accepted the cluster's current data: {}", newAcceptance.acceptedBy(), newAcceptance.reason());
+        acceptance = newAcceptance;
+        acceptedAtNanos = time.nanos();
         rollbacks.keySet().removeIf(this::isAccepted);
         lostWrites = null;
         clusterMark = Mark.NONE;
         if (localId != null && isAccepted(localId)) {
             localMark = Mark.NONE;
         }
-        previous = null;
-        latest = null;
+        previousObservation = null;
+        latestObservation = null;
         marks = withLocalMark(Map.of());
         save();
     }
@@ -390,7 +393,7 @@ public final class RollbackDetector implements AutoCloseable {
      * its hosts. Makes no call unless it is the only live cluster. Thread-safe.
      */
     public Optional<MemberList> acceptedSuccessor(ClusterView view) {
-        OtherCluster successor = view.replacement().orElse(null);
+        OtherCluster successor = view.replacementCluster().orElse(null);
         if (successor == null) {
             return Optional.empty();
         }
@@ -398,14 +401,14 @@ public final class RollbackDetector implements AutoCloseable {
         String currentId =
                 view.clusterMismatch().orElseThrow().expectedCluster().hex();
         try {
-            Acceptance accepted = connections
+            Acceptance storedAcceptance = connections
                     .get(successor.endpoint())
                     .get(acceptanceKey(), CALL_TIMEOUT)
                     .flatMap(RollbackDetector::parseAcceptance)
                     .orElse(null);
-            boolean isSuccessor = accepted != null
-                    && accepted.clusterId().equals(successorId)
-                    && accepted.previousClusterId().equals(currentId);
+            boolean isSuccessor = storedAcceptance != null
+                    && storedAcceptance.clusterId().equals(successorId)
+                    && storedAcceptance.previousClusterId().equals(currentId);
             return isSuccessor ? Optional.of(successor.members()) : Optional.empty();
         } catch (EtcdException e) {
             log.debug("Cannot read {}: {}", acceptanceKey(), e.getMessage());
@@ -500,13 +503,13 @@ public final class RollbackDetector implements AutoCloseable {
     synchronized void evaluate(HealthObservation observation, EtcdFailover etcd) {
         MemberList list = observation.cluster().members().orElse(null);
         boolean beforeAcceptance =
-                acceptedNanos != null && observation.cluster().observedAtNanos() - acceptedNanos < 0;
+                acceptedAtNanos != null && observation.cluster().observedAtNanos() - acceptedAtNanos < 0;
         if (list == null || beforeAcceptance) {
             return;
         }
-        if (!observation.equals(latest)) {
-            previous = latest;
-            latest = observation;
+        if (!observation.equals(latestObservation)) {
+            previousObservation = latestObservation;
+            latestObservation = observation;
         }
         switchTo(list.clusterId().hex());
         if (!observation.cluster().isListStale()) {
@@ -553,8 +556,8 @@ public final class RollbackDetector implements AutoCloseable {
             checkForRollback(localMark);
             invocationId = currentInvocation;
         }
-        if (previous != null && isFromInvocation(currentInvocation, previous)) {
-            durableMark(id, previous).ifPresent(mark -> localMark = localMark.merge(mark));
+        if (previousObservation != null && isFromInvocation(currentInvocation, previousObservation)) {
+            durableMark(id, previousObservation).ifPresent(mark -> localMark = localMark.merge(mark));
         }
     }
 
@@ -573,8 +576,9 @@ public final class RollbackDetector implements AutoCloseable {
         if (cached.raftStart().isPresent() || cached.searched()) {
             return cached;
         }
-        boolean logComplete =
-                previous != null && isFromInvocation(currentInvocation, previous) && isStartupFinished(previous);
+        boolean logComplete = previousObservation != null
+                && isFromInvocation(currentInvocation, previousObservation)
+                && isStartupFinished(previousObservation);
         try {
             return new Startup(
                     currentInvocation,
@@ -585,6 +589,7 @@ public final class RollbackDetector implements AutoCloseable {
             return cached;
         }
     }
+
     /** Returns whether etcd has exited or responded, in which case its startup log is complete. */
     private static boolean isStartupFinished(HealthObservation observation) {
         ClusterView view = observation.cluster();
@@ -624,7 +629,9 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     private String memberName(MemberId id) {
-        return latest == null ? "" : latest.cluster().find(id).map(Member::name).orElse("");
+        return latestObservation == null
+                ? ""
+                : latestObservation.cluster().find(id).map(Member::name).orElse("");
     }
 
     /** Returns the member's durable position, or empty if the observation does not prove one. */
@@ -663,8 +670,8 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Returns the member's position after a linearizable read, which includes all committed entries, as a candidate
-     * loss.
+     * Reads the member's position after a linearizable read, so that it includes all committed entries, and returns it
+     * as a candidate loss.
      */
     private Optional<Loss> readPosition(Member member, ClusterView view) {
         try {
@@ -783,8 +790,8 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Publishes findings immediately, and a higher mark periodically, but never before it was compared with the mark
-     * already in etcd.
+     * Publishes new findings immediately and an advanced mark periodically. The local mark is published only after the
+     * startup was checked against the mark already in etcd.
      */
     private void publish(PersistedState published, @Nullable KeyValue localEntry, EtcdFailover etcd)
             throws EtcdException {

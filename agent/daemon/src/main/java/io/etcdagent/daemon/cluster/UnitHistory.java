@@ -51,20 +51,22 @@ public final class UnitHistory {
      * @param stoppedInvocation the etcd invocation that the operation was going to stop, if any
      */
     public record LastOperation(
-            String operation,
+            String operationId,
             OperationKind kind,
             OperationState state,
             Phase phase,
             Optional<String> stoppedInvocation) {
 
         /** Returns whether this is a completed explicit stop that keeps etcd down. */
-        public boolean keepsMemberDown() {
+        public boolean isKeepingMemberDown() {
             return state == OperationState.RUNNING && kind == OperationKind.STOP && phase == Phase.HOOK;
         }
 
         /** Returns whether the operation may currently be stopping or starting etcd. */
         boolean isControllingUnit() {
-            return state == OperationState.RUNNING && PhaseRules.mayHaveStoppedEtcd(kind, phase) && !keepsMemberDown();
+            return state == OperationState.RUNNING
+                    && PhaseRules.mayHaveStoppedEtcd(kind, phase)
+                    && !isKeepingMemberDown();
         }
 
         /**
@@ -72,10 +74,10 @@ public final class UnitHistory {
          * final check, the checkpoint already shows the stop phase although etcd kept running.
          */
         public boolean hasStopped(Optional<String> invocationId) {
-            boolean undone =
+            boolean stopSkipped =
                     phase == Phase.STOP && state != OperationState.RUNNING && state != OperationState.SUCCEEDED;
             return PhaseRules.mayHaveStoppedEtcd(kind, phase)
-                    && !undone
+                    && !stopSkipped
                     && invocationId.isPresent()
                     && invocationId.equals(stoppedInvocation);
         }
@@ -104,11 +106,11 @@ public final class UnitHistory {
          * as external, because the operation may stop and start etcd several times and reports the result itself. While
          * its hook is running, a reboot does not count either, because the hook may have caused it.
          *
-         * @param startPending whether the agent was about to start etcd outside an operation at this observation
+         * @param startPending whether the agent was about to start etcd outside an operation when this observation was made
          * @param lastOperation must be read after the later observation, or a stop shown by that observation could be
          *     missing
          */
-        Optional<ExternalChangeKind> externalChange(
+        Optional<ExternalChangeKind> detectExternalChange(
                 Invocation current, boolean startPending, Optional<LastOperation> lastOperation) {
             LastOperation operation = lastOperation.orElse(null);
             boolean controllingUnit = operation != null && operation.isControllingUnit();
@@ -145,11 +147,11 @@ public final class UnitHistory {
     private final StateFile<PersistedHistory> file;
     private final NodeIdentity identity;
     private final Supplier<String> memberLabel;
-    private final BootIdSource boot;
+    private final BootIdSource bootIdSource;
     private final Supplier<Optional<LastOperation>> lastOperationSource;
     private final Time time;
 
-    private @Nullable PersistedHistory last;
+    private @Nullable PersistedHistory lastHistory;
     private boolean startPending;
 
     /**
@@ -162,20 +164,23 @@ public final class UnitHistory {
             Path stateDirectory,
             NodeIdentity identity,
             MemberCache cache,
-            BootIdSource boot,
+            BootIdSource bootIdSource,
             Supplier<Optional<LastOperation>> lastOperationSource,
             Time time) {
         this.file = new StateFile<>(stateDirectory.resolve("invocations.json"), PersistedHistory.class);
         this.identity = identity;
         this.memberLabel = cache::localLabel;
-        this.boot = boot;
+        this.bootIdSource = bootIdSource;
         this.lastOperationSource = lastOperationSource;
         this.time = time;
-        this.last = file.read(UnitHistory::validate).orElse(null);
+        this.lastHistory = file.read(UnitHistory::validate).orElse(null);
     }
 
     private static PersistedHistory validate(PersistedHistory history) {
-        Optional.ofNullable(history.externalChange()).ifPresent(UnitHistory::detectedAt);
+        if (history.externalChange() != null) {
+            // Throws if the timestamp is malformed.
+            detectedAt(history.externalChange());
+        }
         return history;
     }
 
@@ -185,7 +190,7 @@ public final class UnitHistory {
 
     /** Returns the latest external change, unless it had expired at the last update. */
     Optional<ExternalChange> externalChange() {
-        return Optional.ofNullable(last).map(PersistedHistory::externalChange);
+        return Optional.ofNullable(lastHistory).map(PersistedHistory::externalChange);
     }
 
     /** Compares the unit's state with that of the previous update. */
@@ -196,16 +201,16 @@ public final class UnitHistory {
         }
         Optional<LastOperation> lastOperation = lastOperationSource.get();
         Instant cutoff = time.now().minus(CHANGE_RETENTION);
-        Optional<ExternalChangeKind> kind = last == null
+        Optional<ExternalChangeKind> kind = lastHistory == null
                 ? Optional.empty()
-                : last.invocation().externalChange(current, startPending, lastOperation);
+                : lastHistory.invocation().detectExternalChange(current, startPending, lastOperation);
         Optional<ExternalChange> change = kind.isPresent()
                 ? Optional.of(report(kind.get()))
                 : externalChange().filter(previous -> detectedAt(previous).isAfter(cutoff));
         startPending &= !current.running();
         PersistedHistory history = new PersistedHistory(current, change.orElse(null));
-        if (!history.equals(last)) {
-            last = history;
+        if (!history.equals(lastHistory)) {
+            lastHistory = history;
             file.write(history, "After a restart, the agent may report a spurious external change.");
         }
     }
@@ -215,7 +220,7 @@ public final class UnitHistory {
      *
      * @param downState the state before the start, which may itself reveal an external change
      */
-    public void aboutToStart(UnitState downState) {
+    public void beforeStart(UnitState downState) {
         update(downState);
         startPending = true;
     }
@@ -226,14 +231,15 @@ public final class UnitHistory {
             return Optional.empty();
         }
         try {
-            String bootId = boot.id();
+            String bootId = bootIdSource.id();
             if (!state.isDown()) {
                 return state.invocationId().map(id -> new Invocation(bootId, id, true));
             }
             // systemd discards the invocation ID of an inactive, unreferenced unit.
-            String previousId = last != null && last.invocation().bootId().equals(bootId)
-                    ? last.invocation().id()
-                    : null;
+            String previousId =
+                    lastHistory != null && lastHistory.invocation().bootId().equals(bootId)
+                            ? lastHistory.invocation().id()
+                            : null;
             return Optional.of(new Invocation(bootId, state.invocationId().orElse(previousId), false));
         } catch (IOException e) {
             log.debug("Cannot read the boot ID: {}", e.toString());

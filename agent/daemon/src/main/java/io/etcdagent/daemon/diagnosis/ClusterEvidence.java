@@ -22,7 +22,7 @@ final class ClusterEvidence {
     }
 
     private static Optional<Conflict> findSplit(Evidence evidence) {
-        return OtherClusters.conflict(evidence.cluster(), evidence.node().unitName())
+        return OtherClusters.findConflict(evidence.cluster(), evidence.node().unitName())
                 .filter(conflict -> evidence.cluster().isSplit());
     }
 

@@ -205,8 +205,8 @@ record DiskEvidence(
     /** Met if the agents have detected a rollback, or if the WAL ends before the member's high-water mark. */
     static ConditionResult rolledBack(Evidence evidence) {
         Optional<String> rollback = evidence.localId()
-                .flatMap(id ->
-                        Optional.ofNullable(evidence.cluster().rolledBack().get(id)));
+                .flatMap(id -> Optional.ofNullable(
+                        evidence.cluster().rolledBackMembers().get(id)));
         return rollback.isPresent()
                 ? ConditionResult.met(rollback.get() + ".")
                 : proveFromWal(

@@ -422,9 +422,9 @@ record Evidence(
 
     ConditionResult stoppedForMaintenance() {
         return lastOperation
-                .filter(LastOperation::keepsMemberDown)
+                .filter(LastOperation::isKeepingMemberDown)
                 .map(operation -> ConditionResult.met(
-                        "Operation " + operation.operation() + " stopped the member for maintenance."))
+                        "Operation " + operation.operationId() + " stopped the member for maintenance."))
                 .orElseGet(() -> ConditionResult.unmet("This agent did not stop the member for maintenance."));
     }
 

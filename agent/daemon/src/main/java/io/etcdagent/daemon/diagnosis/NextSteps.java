@@ -32,7 +32,7 @@ final class NextSteps {
 
     /** Suggests a start, unless it could bootstrap an empty cluster or revive one that was rebuilt. */
     static String start(Evidence evidence) {
-        if (OtherClusters.successor(evidence.cluster()).isPresent()) {
+        if (OtherClusters.findSuccessor(evidence.cluster()).isPresent()) {
             return "Another cluster has replaced this one. To return to this cluster, stop etcd on the hosts of the other one, then run etcd-agentctl start here. To join the other cluster: "
                     + OtherClusters.joinCommand(evidence.node().unitName());
         }
@@ -202,7 +202,7 @@ final class NextSteps {
     /** If this cluster has no quorum and another one is serving, it has already been rebuilt. */
     private static Optional<String> joinOtherCluster(Evidence evidence) {
         return evidence.cluster().servingVoters().isEmpty()
-                ? OtherClusters.conflict(evidence.cluster(), evidence.node().unitName())
+                ? OtherClusters.findConflict(evidence.cluster(), evidence.node().unitName())
                         .map(OtherClusters.Conflict::remedy)
                 : Optional.empty();
     }

@@ -265,7 +265,7 @@ public final class StartGates {
 
     /** Catching up with the leader proves nothing if this member is the leader or all members were rolled back. */
     private GateResult dataNotBehind(ClusterView cluster) {
-        String rollback = cluster.rolledBack().get(memberId);
+        String rollback = cluster.rolledBackMembers().get(memberId);
         if (rollback != null) {
             return fail(rollback + ".", DIAGNOSE);
         }

@@ -162,7 +162,7 @@ public final class StopGates {
 
     /** Passes if the member list can be trusted and contains the local member, and all responses are from one cluster. */
     private static GateResult clusterReachable(ClusterView cluster, String unit) {
-        Optional<GateResult> failure = OtherClusters.conflict(cluster, unit)
+        Optional<GateResult> failure = OtherClusters.findConflict(cluster, unit)
                 .map(conflict -> fail(conflict.cause(), conflict.remedy()))
                 .or(() -> checkClientTls(cluster))
                 .or(() -> checkMemberList(cluster, unit));
@@ -204,7 +204,7 @@ public final class StopGates {
     }
 
     private static Optional<GateResult> checkClientTls(ClusterView cluster) {
-        return cluster.isQuorumHiddenByTls()
+        return cluster.isMajorityFailingTls()
                 ? TlsAdvice.forClients(cluster).map(advice -> fail(advice.cause(), CHECK_HEALTH))
                 : Optional.empty();
     }
@@ -253,7 +253,7 @@ public final class StopGates {
                             : "Healthy: " + labels(others.voters()) + ".");
         }
         List<Member> rolledBack = others.voters().stream()
-                .filter(member -> others.cluster().rolledBack().containsKey(member.id()))
+                .filter(member -> others.cluster().rolledBackMembers().containsKey(member.id()))
                 .toList();
         return rolledBack.isEmpty()
                 ? fail(others.describeUnhealthyVoters(), others.diagnoseUnhealthyVoters())

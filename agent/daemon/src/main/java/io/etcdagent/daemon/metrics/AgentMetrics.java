@@ -165,7 +165,8 @@ public final class AgentMetrics {
             String name = member.name();
             String id = member.id().hex();
             page.put("etcd_agent_member_is_learner", member.learner(), name, id);
-            page.put("etcd_agent_member_rolled_back", cluster.rolledBack().containsKey(member.id()), name, id);
+            page.put(
+                    "etcd_agent_member_rolled_back", cluster.rolledBackMembers().containsKey(member.id()), name, id);
             Optional.ofNullable(statuses.get(member))
                     .ifPresent(status -> writeMemberStatus(page, status, commitIndex, name, id));
         }

@@ -206,7 +206,7 @@ public final class HostPreflight implements Preflight {
 
     /** The old members could regain a quorum alongside the cluster that replaced theirs. */
     private static List<PreflightFinding> checkNotRebuilt(NextStart nextStart, ClusterView cluster) {
-        return OtherClusters.successor(cluster).stream()
+        return OtherClusters.findSuccessor(cluster).stream()
                 .map(successor -> new PreflightFinding(
                         Kind.WRONG_DATA,
                         "This member's cluster has no quorum, and " + successor.describe()

@@ -102,7 +102,7 @@ class ClusterProbeIT {
     }
 
     @Test
-    void observe_noQuorum_listsAllMembersAsStaleInTime(LocalCluster cluster) throws Exception {
+    void observe_noQuorum_returnsStaleListWithinTimeout(LocalCluster cluster) throws Exception {
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory)) {
             observer.awaitConfirmedView(TIMEOUT);
             cluster.member(1).kill();
@@ -127,7 +127,7 @@ class ClusterProbeIT {
     }
 
     @Test
-    void observe_hungMember_reportsOtherMembersInTime(LocalCluster cluster) throws Exception {
+    void observe_hungMember_reportsOtherMembersWithinTimeout(LocalCluster cluster) throws Exception {
         EtcdProcess hung = cluster.followers().get(0);
         try (TestObserver localObserver = TestObserver.forMember(hung, newStateDirectory());
                 TestObserver remoteObserver = TestObserver.forMember(cluster.leader(), newStateDirectory())) {

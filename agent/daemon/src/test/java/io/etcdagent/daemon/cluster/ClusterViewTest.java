@@ -15,7 +15,7 @@ class ClusterViewTest {
 
     /** Learners reject the requests that the lock and the disruption record need. */
     @Test
-    void endpointsOthersFirst_ordersByHealthAndOmitsLearners() {
+    void endpointsRemoteFirst_ordersByHealthAndOmitsLearners() {
         assertOrder(List.of(2, 3, 1), Observations.voter(1, 5), Observations.voter(2, 5), Observations.voter(3, 5));
         assertOrder(
                 List.of(4, 2, 3, 1),
@@ -29,17 +29,17 @@ class ClusterViewTest {
     private static void assertOrder(List<Integer> order, MemberObservation... observations) {
         assertEquals(
                 order.stream().map(Observations::endpoint).toList(),
-                Observations.clusterView(1, observations).endpointsOthersFirst(LOCAL));
+                Observations.clusterView(1, observations).endpointsRemoteFirst(LOCAL));
     }
 
     @Test
-    void endpointsOthersFirst_includesLocalEndpointOnce() {
+    void endpointsRemoteFirst_includesLocalEndpointOnce() {
         URI advertised = Observations.endpoint(2);
         assertEquals(
                 List.of(advertised),
                 Observations.clusterView(1, Observations.voter(1, 5), Observations.voter(2, 5))
-                        .endpointsOthersFirst(advertised));
-        assertEquals(List.of(LOCAL), Observations.clusterView(1).endpointsOthersFirst(LOCAL));
+                        .endpointsRemoteFirst(advertised));
+        assertEquals(List.of(LOCAL), Observations.clusterView(1).endpointsRemoteFirst(LOCAL));
     }
 
     /** A learner responds even without a quorum. */

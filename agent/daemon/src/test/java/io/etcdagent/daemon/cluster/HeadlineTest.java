@@ -30,7 +30,7 @@ class HeadlineTest {
     private static final List<OtherCluster> STRAY_CLUSTERS = List.of(new OtherCluster(
             Observations.endpoint(3), new MemberList(OTHER_CLUSTER_ID, List.of(member(9, "default", false)))));
 
-    static Stream<ClusterFixture> lesserFindings() {
+    static Stream<ClusterFixture> lowerPriorityFindings() {
         return Stream.of(
                 ClusterFixture.of(3),
                 ClusterFixture.of(3).unreachable(2).alarm(1, "NOSPACE"),
@@ -41,26 +41,26 @@ class HeadlineTest {
     }
 
     @ParameterizedTest
-    @MethodSource("lesserFindings")
-    void headline_splitBrain_ranksFirst(ClusterFixture sample) {
-        ClusterView view = sample.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY_CLUSTERS);
+    @MethodSource("lowerPriorityFindings")
+    void headline_splitBrain_ranksFirst(ClusterFixture fixture) {
+        ClusterView view = fixture.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY_CLUSTERS);
 
         assertTrue(view.isSplit());
         assertHeadline(
-                OtherClusters.conflict(view, "etcd.service").orElseThrow().cause(), view);
+                OtherClusters.findConflict(view, "etcd.service").orElseThrow().cause(), view);
     }
 
     @ParameterizedTest
-    @MethodSource("lesserFindings")
-    void headline_lostWrites_ranksSecond(ClusterFixture sample) {
+    @MethodSource("lowerPriorityFindings")
+    void headline_lostWrites_ranksSecond(ClusterFixture fixture) {
         assertHeadline(
-                "Writes were lost.", sample.lostWrites("Writes were lost.").cluster());
+                "Writes were lost.", fixture.lostWrites("Writes were lost.").cluster());
     }
 
     @ParameterizedTest
-    @MethodSource("lesserFindings")
-    void headline_peerTlsFailure_ranksThird(ClusterFixture sample) {
-        ClusterView view = sample.cluster();
+    @MethodSource("lowerPriorityFindings")
+    void headline_peerTlsFailure_ranksThird(ClusterFixture fixture) {
+        ClusterView view = fixture.cluster();
         view = view.withNewConnections(view.observations(), Map.of(member(3, "m3", false), TlsFailure.STALE_CA));
 
         assertHeadline(TlsAdvice.forPeers(view).orElseThrow().cause(), view);

@@ -170,7 +170,8 @@ class HealthMonitorIT {
             monitor.start();
             HealthObservation first = monitor.refresh(TIMEOUT);
 
-            Await.until("a newer check", TIMEOUT, () -> !monitor.latest().equals(first));
+            Await.until(
+                    "another check completes", TIMEOUT, () -> !monitor.latest().equals(first));
         }
     }
 

@@ -36,14 +36,14 @@ class HealthReporterTest {
     private static final String M2 = "m2 (8000000000000002)";
     private static final String M3 = "m3 (8000000000000003)";
     private static final ClusterId OTHER_CLUSTER = new ClusterId(0xbad);
-    private static final Duration RECENT = Duration.ofSeconds(1);
+    private static final Duration RECENT_AGE = Duration.ofSeconds(1);
     private static final NodeIdentity NODE =
             new NodeIdentity("host1", "0.1.0", "etcd.service", "systemd", ManualCommands.systemd("etcd.service"));
 
     private final HealthReporter reporter = new HealthReporter(NODE, Duration.ofSeconds(30));
 
     /** A cluster state, its expected verdicts, and one expected reason. */
-    record Case(ClusterFixture sample, Verdict cluster, Verdict node, String reason) {
+    record Case(ClusterFixture fixture, Verdict cluster, Verdict node, String reason) {
         @Override
         public String toString() {
             return reason;
@@ -54,15 +54,15 @@ class HealthReporterTest {
         return ClusterFixture.of(3);
     }
 
-    private static Case degraded(ClusterFixture sample, String reason) {
-        return new Case(sample, DEGRADED, HEALTHY, reason);
+    private static Case degraded(ClusterFixture fixture, String reason) {
+        return new Case(fixture, DEGRADED, HEALTHY, reason);
     }
 
     static Stream<Case> cases() {
         ClusterFixture lostWrites = threeMembers().lostWrites("The cluster has lost writes.");
         ClusterFixture twoLeaders =
                 threeMembers().reportsLeader(2, MemberId.NONE).reportsLeader(3, id(3));
-        ClusterFixture learnerServes = ClusterFixture.of(1).readFails(1).learner(2);
+        ClusterFixture onlyLearnerResponding = ClusterFixture.of(1).readFails(1).learner(2);
         return Stream.of(
                 degraded(threeMembers().unreachable(2), M2 + " is unreachable: refused."),
                 degraded(threeMembers().readFails(2), M2 + " fails linearizable reads: timed out."),
@@ -85,7 +85,7 @@ class HealthReporterTest {
                         UNAVAILABLE,
                         UNAVAILABLE,
                         "No voter serves linearizable reads: the quorum (2 of 3)"),
-                new Case(learnerServes, UNAVAILABLE, UNAVAILABLE, "the quorum (1 of 1) is lost"),
+                new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "the quorum (1 of 1) is lost"),
                 degraded(
                         threeMembers().alarm(2, "NOSPACE"),
                         "Alarm NOSPACE is active on " + M2 + ". See: etcd-agentctl alarms"),
@@ -119,8 +119,8 @@ class HealthReporterTest {
 
     @ParameterizedTest
     @MethodSource("cases")
-    void report_problem_givesVerdictsAndReason(Case testCase) {
-        HealthReport report = reporter.report(testCase.sample().observation(), RECENT, AdditionalReasons.NONE);
+    void report_problem_returnsVerdictsAndReason(Case testCase) {
+        HealthReport report = reporter.report(testCase.fixture().observation(), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(testCase.cluster(), report.cluster().verdict());
         assertEquals(testCase.node(), report.node().verdict(), report.node()::toString);
         assertEquals(
@@ -134,7 +134,7 @@ class HealthReporterTest {
 
     @Test
     void report_healthyCluster_hasNoReasons() {
-        HealthReport report = reporter.report(threeMembers().observation(), RECENT, AdditionalReasons.NONE);
+        HealthReport report = reporter.report(threeMembers().observation(), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(HEALTHY, report.cluster().verdict());
         assertEquals(List.of(), report.cluster().reasons());
         assertEquals(HEALTHY, report.node().verdict());
@@ -147,8 +147,8 @@ class HealthReporterTest {
     }
 
     @Test
-    void report_givesVerdictPerMember() {
-        ClusterFixture sample = ClusterFixture.of(4)
+    void report_returnsVerdictPerMember() {
+        ClusterFixture fixture = ClusterFixture.of(4)
                 .readFails(2)
                 .unreachable(3)
                 .rolledBack(4)
@@ -162,13 +162,13 @@ class HealthReporterTest {
                         MemberVerdict.ROLLED_BACK,
                         MemberVerdict.UNSTARTED,
                         MemberVerdict.HEALTHY),
-                verdicts(sample));
+                verdicts(fixture));
         assertEquals(
                 List.of(MemberVerdict.UNHEALTHY), verdicts(ClusterFixture.of(1).lostWrites("Writes were lost.")));
     }
 
-    private List<MemberVerdict> verdicts(ClusterFixture sample) {
-        return reporter.report(sample.observation(), RECENT, AdditionalReasons.NONE).members().stream()
+    private List<MemberVerdict> verdicts(ClusterFixture fixture) {
+        return reporter.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE).members().stream()
                 .map(MemberHealth::verdict)
                 .toList();
     }
@@ -176,7 +176,7 @@ class HealthReporterTest {
     @Test
     void report_noMemberList_isUnavailableAndSuggestsUnitStatus() {
         HealthReport report = reporter.report(
-                HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet"), RECENT, AdditionalReasons.NONE);
+                HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet"), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(UNAVAILABLE, report.cluster().verdict());
         assertTrue(report.cluster().reasons().get(0).contains("See: systemctl status etcd.service;"));
         assertEquals(UNAVAILABLE, report.node().verdict());
@@ -198,12 +198,12 @@ class HealthReporterTest {
         HealthObservation withOldList =
                 threeMembers().listAge(Duration.ofSeconds(90)).observation();
         assertFalse(
-                reporter.report(withOldList, RECENT, AdditionalReasons.NONE)
+                reporter.report(withOldList, RECENT_AGE, AdditionalReasons.NONE)
                         .node()
                         .stale(),
                 "the observation itself is recent");
-        assertTrue(reporter.members(withOldList, RECENT).stale());
-        assertEquals(91_000, reporter.members(withOldList, RECENT).ageMillis());
+        assertTrue(reporter.members(withOldList, RECENT_AGE).stale());
+        assertEquals(91_000, reporter.members(withOldList, RECENT_AGE).ageMillis());
     }
 
     @Test
@@ -224,8 +224,8 @@ class HealthReporterTest {
                 threeMembers().removed(1));
     }
 
-    private void assertNode(Verdict verdict, String reason, ClusterFixture sample) {
-        HealthReport report = reporter.report(sample.observation(), RECENT, AdditionalReasons.NONE);
+    private void assertNode(Verdict verdict, String reason, ClusterFixture fixture) {
+        HealthReport report = reporter.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE);
         assertEquals(HEALTHY, report.cluster().verdict(), report.cluster()::toString);
         assertEquals(verdict, report.node().verdict());
         assertEquals(1, report.node().reasons().size(), report.node()::toString);
@@ -236,7 +236,7 @@ class HealthReporterTest {
     void report_additionalReasons_degradeButNeverImproveVerdicts() {
         AdditionalReasons additional =
                 new AdditionalReasons(Optional.of("m2 is stopped for maintenance."), List.of("The disk is full."));
-        HealthReport degraded = reporter.report(threeMembers().observation(), RECENT, additional);
+        HealthReport degraded = reporter.report(threeMembers().observation(), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(
                 List.of("m2 is stopped for maintenance."), degraded.cluster().reasons());
@@ -246,7 +246,7 @@ class HealthReporterTest {
         HealthObservation unknown = HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet");
         for (HealthObservation observation : List.of(
                 threeMembers().readFails(1).unreachable(2).unreachable(3).observation(), unknown)) {
-            HealthReport unavailable = reporter.report(observation, RECENT, additional);
+            HealthReport unavailable = reporter.report(observation, RECENT_AGE, additional);
             assertEquals(UNAVAILABLE, unavailable.cluster().verdict());
             assertTrue(
                     unavailable.cluster().reasons().contains("m2 is stopped for maintenance."),
@@ -259,7 +259,7 @@ class HealthReporterTest {
     @Test
     void report_clusterMismatch_makesNodeUnavailable() {
         HealthReport report = reporter.report(
-                threeMembers().servedBy(id(9), OTHER_CLUSTER).observation(), RECENT, AdditionalReasons.NONE);
+                threeMembers().servedBy(id(9), OTHER_CLUSTER).observation(), RECENT_AGE, AdditionalReasons.NONE);
         String clusterId = ClusterFixture.CLUSTER_ID.hex();
         assertEquals(UNAVAILABLE, report.node().verdict());
         assertEquals(DEGRADED, report.cluster().verdict());
@@ -279,7 +279,7 @@ class HealthReporterTest {
                         healthy.unitFailure(),
                         healthy.observedAt(),
                         Optional.of(change)),
-                RECENT,
+                RECENT_AGE,
                 AdditionalReasons.NONE);
         assertEquals(change, report.node().externalChange());
         assertEquals(HEALTHY, report.node().verdict());

@@ -32,8 +32,8 @@ import org.junit.jupiter.api.io.TempDir;
 class LivenessIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
-    private static final URI REFUSED = URI.create("http://127.0.0.1:1");
-    private static final URI UNRESOLVED = URI.create("http://unknown.invalid:2380");
+    private static final URI REFUSED_URL = URI.create("http://127.0.0.1:1");
+    private static final URI UNRESOLVABLE_URL = URI.create("http://unknown.invalid:2380");
 
     @TempDir
     Path directory;
@@ -41,13 +41,13 @@ class LivenessIT {
     @Test
     void liveness_isDeadOnlyIfAllPortsRefuse(LocalCluster cluster) throws Exception {
         try (ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
-            URI open = URI.create("http://127.0.0.1:" + listener.getLocalPort());
+            URI openUrl = URI.create("http://127.0.0.1:" + listener.getLocalPort());
             List<Member> members = List.of(
-                    member(1, REFUSED, REFUSED),
-                    member(2, open, REFUSED),
-                    member(3, REFUSED, open),
-                    member(4, UNRESOLVED, REFUSED),
-                    member(5, REFUSED, URI.create("unix:///run/etcd.sock")));
+                    member(1, REFUSED_URL, REFUSED_URL),
+                    member(2, openUrl, REFUSED_URL),
+                    member(3, REFUSED_URL, openUrl),
+                    member(4, UNRESOLVABLE_URL, REFUSED_URL),
+                    member(5, REFUSED_URL, URI.create("unix:///run/etcd.sock")));
             new MemberCache(directory, new SystemTime()).updateList(new MemberList(new ClusterId(1), members));
             List<Liveness> expected =
                     List.of(Liveness.DEAD, Liveness.ALIVE, Liveness.ALIVE, Liveness.UNKNOWN, Liveness.UNKNOWN);

@@ -79,13 +79,13 @@ class MemberCacheTest {
     }
 
     @Test
-    void moveTo_differentCluster_replacesListAndKeepsOldFile() {
+    void switchTo_differentCluster_replacesListAndKeepsOldFile() {
         MemberCache cache = open(NOON);
         cache.updateLocalId(new MemberId(7));
         cache.updateList(LIST);
         MemberList rebuilt = new MemberList(new ClusterId(1), LIST.members());
 
-        cache.moveTo(rebuilt);
+        cache.switchTo(rebuilt);
 
         assertEquals(Optional.of(rebuilt), open(NOON).list());
         assertTrue(Files.exists(directory.resolve("members.json.cluster-cdf8181182ce1a5f-1")));

@@ -35,8 +35,8 @@ class MemberQueryIT {
     private final MemberId targetId;
     private TestObserver observer;
 
-    MemberQueryIT(LocalCluster shared) {
-        cluster = shared;
+    MemberQueryIT(LocalCluster sharedCluster) {
+        cluster = sharedCluster;
         targetId = new MemberId(cluster.member(1).id());
     }
 
@@ -115,7 +115,7 @@ class MemberQueryIT {
     private ProbeResponse awaitResponse(
             Optional<ClusterId> expectedCluster, Predicate<ProbeResponse> expected, URI... endpoints) {
         return Await.until(
-                "the expected response",
+                "the response matches",
                 TIMEOUT,
                 () -> observer.probe()
                         .query(

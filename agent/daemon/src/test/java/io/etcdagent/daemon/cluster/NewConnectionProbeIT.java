@@ -106,7 +106,7 @@ class NewConnectionProbeIT {
         try (TestConnections connections = TestConnections.tls(files)) {
             NewConnectionProbe probe = new NewConnectionProbe(connections, tls, tls, executor, new SystemTime());
             return Await.until(
-                    "the expected handshakes", TIMEOUT, () -> probe.apply(observer.observe(), true), expected);
+                    "the handshake results match", TIMEOUT, () -> probe.apply(observer.observe(), true), expected);
         }
     }
 

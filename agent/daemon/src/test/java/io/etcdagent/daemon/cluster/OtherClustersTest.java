@@ -29,7 +29,7 @@ class OtherClustersTest {
             ClusterFixture.member(2, "m2", false).clientUrls().get(0);
 
     /** The clusters that the agent switched to. */
-    private final List<MemberList> joined = new ArrayList<>();
+    private final List<MemberList> switchedClusters = new ArrayList<>();
 
     /** Simulates a cluster without a quorum, while another cluster with the given member name is live at m2's URL. */
     private OtherClusters withOtherClusterAtM2(String name) {
@@ -51,44 +51,44 @@ class OtherClustersTest {
             @Override
             public void close() {}
         };
-        ClusterFixture sample =
+        ClusterFixture fixture =
                 ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(1));
         return new OtherClusters(
                 connections,
                 List.of(),
-                sample::cluster,
-                joined::add,
-                sample::observation,
+                fixture::cluster,
+                switchedClusters::add,
+                fixture::observation,
                 new FakeTime(System::nanoTime));
     }
 
     @Test
-    void followRebuiltCluster_rebuiltCluster_moves() {
+    void followRebuiltCluster_rebuiltCluster_switches() {
         OtherClusters otherClusters = withOtherClusterAtM2("m2");
         MemberList rebuilt = otherClusters.findRebuiltCluster().orElseThrow();
         assertEquals(new ClusterId(0x1f), rebuilt.clusterId());
-        assertEquals(List.of(), joined);
+        assertEquals(List.of(), switchedClusters);
 
         otherClusters.followRebuiltCluster();
 
-        assertEquals(List.of(rebuilt), joined);
+        assertEquals(List.of(rebuilt), switchedClusters);
     }
 
     @Test
-    void followRebuiltCluster_unrelatedCluster_doesNotMove() {
+    void followRebuiltCluster_unrelatedCluster_doesNotSwitch() {
         withOtherClusterAtM2("unrelated").followRebuiltCluster();
 
-        assertEquals(List.of(), joined);
+        assertEquals(List.of(), switchedClusters);
     }
 
     @Test
     void annotate_forkWithSameClusterId_detectsSplit() {
-        ClusterFixture sample = ClusterFixture.of(3).listAge(Duration.ofSeconds(1));
-        MemberList fullList = sample.cluster().members().orElseThrow();
+        ClusterFixture fixture = ClusterFixture.of(3).listAge(Duration.ofSeconds(1));
+        MemberList fullList = fixture.cluster().members().orElseThrow();
         MemberList fork = new MemberList(ClusterFixture.CLUSTER_ID, List.of(ClusterFixture.member(2, "m2", false)));
 
-        ClusterView view = withMemberLists(sample, url -> url.equals(M2_URL) ? fork : fullList)
-                .annotate(sample.cluster());
+        ClusterView view = withMemberLists(fixture, url -> url.equals(M2_URL) ? fork : fullList)
+                .annotate(fixture.cluster());
 
         assertEquals(List.of(new OtherCluster(M2_URL, fork)), view.otherClusters());
         assertTrue(view.isSplit());
@@ -96,52 +96,53 @@ class OtherClustersTest {
 
     @Test
     void annotate_concurrentMembershipChange_detectsNoSplit() {
-        ClusterFixture sample = ClusterFixture.of(3).listAge(Duration.ofSeconds(1));
+        ClusterFixture fixture = ClusterFixture.of(3).listAge(Duration.ofSeconds(1));
         MemberList changed = ClusterFixture.of(3).learner(4).cluster().members().orElseThrow();
 
-        assertFalse(withMemberLists(sample, url -> changed)
-                .annotate(sample.cluster())
+        assertFalse(withMemberLists(fixture, url -> changed)
+                .annotate(fixture.cluster())
                 .isSplit());
     }
 
     @Test
     void annotate_localFork_findsDroppedMembers() {
-        ClusterFixture sample = ClusterFixture.of(3);
-        MemberList fullList = sample.cluster().members().orElseThrow();
+        ClusterFixture fixture = ClusterFixture.of(3);
+        MemberList fullList = fixture.cluster().members().orElseThrow();
         MemberList fork = ClusterFixture.of(1).cluster().members().orElseThrow();
         OtherClusters otherClusters =
-                withMemberLists(sample, url -> url.equals(Observations.endpoint(1)) ? fork : fullList);
+                withMemberLists(fixture, url -> url.equals(Observations.endpoint(1)) ? fork : fullList);
         otherClusters.scan();
 
-        sample.removed(2).removed(3);
+        fixture.removed(2).removed(3);
         otherClusters.scan();
 
-        assertTrue(otherClusters.annotate(sample.cluster()).isSplit());
+        assertTrue(otherClusters.annotate(fixture.cluster()).isSplit());
     }
 
     @Test
     void scan_unrelatedClusterOnRemovedHost_isIgnored() {
-        ClusterFixture sample = ClusterFixture.of(3);
+        ClusterFixture fixture = ClusterFixture.of(3);
         MemberList unrelated = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "x", false)));
-        OtherClusters otherClusters = withMemberLists(sample, url -> unrelated);
+        OtherClusters otherClusters = withMemberLists(fixture, url -> unrelated);
         otherClusters.scan();
 
-        sample.removed(2);
+        fixture.removed(2);
 
         assertEquals(Map.of(), otherClusters.scan());
     }
 
     @Test
     void annotate_strayClusterAtMemberUrl_detectsSplit() {
-        ClusterFixture sample = ClusterFixture.of(3).unreachable(2, Liveness.ALIVE);
+        ClusterFixture fixture = ClusterFixture.of(3).unreachable(2, Liveness.ALIVE);
         MemberList stray = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "default", false)));
 
-        assertTrue(
-                withMemberLists(sample, url -> stray).annotate(sample.cluster()).isSplit());
+        assertTrue(withMemberLists(fixture, url -> stray)
+                .annotate(fixture.cluster())
+                .isSplit());
     }
 
     /** Simulates endpoints that all have a quorum and return the given member lists. */
-    private OtherClusters withMemberLists(ClusterFixture sample, Function<URI, MemberList> lists) {
+    private OtherClusters withMemberLists(ClusterFixture fixture, Function<URI, MemberList> lists) {
         EtcdConnections connections = new EtcdConnections() {
             @Override
             public EtcdConnection get(URI endpoint) {
@@ -159,9 +160,9 @@ class OtherClustersTest {
         return new OtherClusters(
                 connections,
                 List.of(),
-                sample::cluster,
-                joined::add,
-                sample::observation,
+                fixture::cluster,
+                switchedClusters::add,
+                fixture::observation,
                 new FakeTime(System::nanoTime));
     }
 }

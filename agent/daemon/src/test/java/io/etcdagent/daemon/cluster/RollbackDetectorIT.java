@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.cluster;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -89,13 +88,13 @@ class RollbackDetectorIT {
                 }
                 for (int victim : victims) {
                     awaitMarkCurrent(nodes.get(victim));
-                    assertFalse(nodes.get(victim).raftStart().isEmpty(), "startup line not found");
+                    assertTrue(nodes.get(victim).raftStart().isPresent(), "startup line not found");
                 }
                 for (RollbackDetectorFixture node : nodes) {
                     assertEquals(DataLoss.NONE, node.evaluate());
                 }
             }
-            assertFalse(writers.acknowledged() < rounds, "too few acknowledged writes");
+            assertTrue(writers.acknowledged() >= rounds, "too few acknowledged writes");
         }
     }
 

@@ -35,7 +35,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests the detector of the first member with synthetic observations in term 7. etcd's keys are unreachable. */
+/** Tests the first member's detector with synthetic observations in term 7. No etcd endpoint is available. */
 class RollbackDetectorTest {
 
     private static final Instant START_TIME = Instant.parse("2026-11-27T03:00:00Z");
@@ -209,7 +209,8 @@ class RollbackDetectorTest {
     }
 
     /**
-     * Samples from etcd 3.5.16 and 3.6, 3.4.23 with zap, 3.4.23 and 3.3.25 by default, and the latter under systemd.
+     * Log lines from etcd 3.5.16 and 3.6; 3.4.23 with zap; 3.4.23 and 3.3.25 with the default logger; and that logger
+     * under systemd.
      */
     @ParameterizedTest
     @ValueSource(

@@ -78,11 +78,11 @@ class UnitHistoryTest {
     }
 
     @Test
-    void aboutToStart_reportsPrecedingStopButNotStart() {
+    void beforeStart_reportsPrecedingStopButNotStart() {
         open().update(active("A"));
 
         UnitHistory restarted = open();
-        restarted.aboutToStart(down(Optional.of("A")));
+        restarted.beforeStart(down(Optional.of("A")));
         ExternalChange stop = restarted.externalChange().orElseThrow();
         restarted.update(active("B"));
 
@@ -93,9 +93,9 @@ class UnitHistoryTest {
     }
 
     @Test
-    void aboutToStart_firstStart_reportsNothing() {
+    void beforeStart_firstStart_reportsNothing() {
         UnitHistory history = open();
-        history.aboutToStart(down(Optional.empty()));
+        history.beforeStart(down(Optional.empty()));
         history.update(active("A"));
 
         assertEquals(Optional.empty(), history.externalChange());
@@ -131,7 +131,7 @@ class UnitHistoryTest {
     }
 
     @Test
-    void update_systemdForgotInvocation_usesPersistedId() {
+    void update_invocationIdDiscarded_usesPersistedId() {
         UnitHistory history = open();
         history.update(active("A"));
         history.update(down(Optional.empty()));

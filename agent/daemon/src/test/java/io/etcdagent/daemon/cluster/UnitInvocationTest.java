@@ -113,7 +113,7 @@ class UnitInvocationTest {
                         B_RUNNING,
                         RESTARTED),
                 withOperation(
-                        "manual restart after an undone restart",
+                        "manual restart after a restart that failed before the stop",
                         restart(FAILED, Phase.STOP),
                         A_RUNNING,
                         B_RUNNING,
@@ -128,19 +128,19 @@ class UnitInvocationTest {
 
     @ParameterizedTest
     @MethodSource("cases")
-    void externalChange_reportsOnlyChangesNotMadeByAgent(Case testCase) {
+    void detectExternalChange_ignoresChangesMadeByAgent(Case testCase) {
         assertEquals(
                 Optional.ofNullable(testCase.expected()),
-                testCase.before().externalChange(testCase.after(), false, testCase.operation()));
+                testCase.before().detectExternalChange(testCase.after(), false, testCase.operation()));
     }
 
     @Test
-    void externalChange_startPending_excusesOnlyTheStart() {
-        assertEquals(Optional.empty(), A_STOPPED.externalChange(B_RUNNING, true, Optional.empty()));
-        assertEquals(Optional.of(STOPPED), A_STOPPED.externalChange(B_STOPPED, true, Optional.empty()));
+    void detectExternalChange_startPending_ignoresOnlyStart() {
+        assertEquals(Optional.empty(), A_STOPPED.detectExternalChange(B_RUNNING, true, Optional.empty()));
+        assertEquals(Optional.of(STOPPED), A_STOPPED.detectExternalChange(B_STOPPED, true, Optional.empty()));
         assertEquals(
                 Optional.of(REBOOTED),
-                A_STOPPED.externalChange(invocation("boot 2", "B", true), true, Optional.empty()));
+                A_STOPPED.detectExternalChange(invocation("boot 2", "B", true), true, Optional.empty()));
     }
 
     private static Case withoutOperation(

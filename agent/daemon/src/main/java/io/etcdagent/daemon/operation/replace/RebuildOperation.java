@@ -385,7 +385,7 @@ final class RebuildOperation extends Operation {
             member.linearizableRead(CALL_TIMEOUT);
             MemberList members = member.members(CALL_TIMEOUT);
             run.setMember(members.clusterId(), member.status(CALL_TIMEOUT).memberId());
-            otherClusters.moveTo(members);
+            otherClusters.switchTo(members);
             return Optional.empty();
         } catch (EtcdException e) {
             return Optional.of(e);

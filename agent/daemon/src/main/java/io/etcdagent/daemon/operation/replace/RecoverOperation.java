@@ -128,7 +128,7 @@ final class RecoverOperation extends Operation {
             stop.releaseLock();
             if (!result.unfinished()) {
                 // An unfinished undo stays in the rebuilt cluster, where crash recovery must still remove the record.
-                previousCluster.ifPresent(otherClusters::moveTo);
+                previousCluster.ifPresent(otherClusters::switchTo);
             }
             return result;
         } finally {
@@ -157,7 +157,7 @@ final class RecoverOperation extends Operation {
         Optional<MemberList> previous = observer.observeCluster().members();
         gateCheck.setFailureCause(cause);
         run.reportProgress("joining cluster " + rebuilt.get().clusterId().hex());
-        otherClusters.moveTo(rebuilt.get());
+        otherClusters.switchTo(rebuilt.get());
         procedure.localNode().ifPresent(node -> run.setMember(node.cluster(), node.member()));
         return previous;
     }

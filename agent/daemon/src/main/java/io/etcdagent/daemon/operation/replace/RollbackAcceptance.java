@@ -92,7 +92,7 @@ public record RollbackAcceptance(
                     reason);
             etcd.commit(Transaction.begin().put(detector.acceptanceKey(), VersionedJson.write(acceptance)), TIMEOUT);
             if (hasNewId) {
-                otherClusters.moveTo(restored);
+                otherClusters.switchTo(restored);
             }
             detector.apply(acceptance);
             return new AcceptedRollback(
@@ -111,8 +111,8 @@ public record RollbackAcceptance(
     /** Returns the cluster to accept. It must be the only running cluster and consistent with the local etcd. */
     static MemberList selectRestoredCluster(ClusterView cluster, boolean force, String unit)
             throws RequestRefusedException {
-        Optional<OtherCluster> replacement = cluster.replacement();
-        Optional<OtherClusters.Conflict> conflict = OtherClusters.conflict(cluster, unit);
+        Optional<OtherCluster> replacement = cluster.replacementCluster();
+        Optional<OtherClusters.Conflict> conflict = OtherClusters.findConflict(cluster, unit);
         if (replacement.isEmpty() && conflict.isPresent()) {
             throw refused(conflict.get().cause() + " " + conflict.get().remedy());
         }
