@@ -138,9 +138,8 @@ public final class ClusterProbe {
             Set<URI> misdirected) {
 
         private MemberObservation toObservation(Member member) {
-            Liveness probeLiveness = status.isPresent() || tlsFailure.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN;
-            return new MemberObservation(
-                    member, endpoint, status, readFailure, statusFailure, probeLiveness, tlsFailure);
+            Liveness liveness = status.isPresent() || tlsFailure.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN;
+            return new MemberObservation(member, endpoint, status, readFailure, statusFailure, liveness, tlsFailure);
         }
 
         /**

@@ -66,7 +66,7 @@ public final class HealthReporter {
         return new HealthReport(
                 cluster(observation.cluster(), additional),
                 members(observation.cluster()),
-                node(observation, age, additional),
+                nodeHealth(observation, age, additional),
                 null,
                 null);
     }
@@ -201,21 +201,21 @@ public final class HealthReporter {
 
     private static List<MemberHealth> members(ClusterView view) {
         return view.observations().stream()
-                .map(observation -> member(observation, view))
+                .map(observation -> memberHealth(observation, view))
                 .toList();
     }
 
-    private static MemberHealth member(MemberObservation observation, ClusterView view) {
-        Member memberHealth = observation.member();
-        Optional<String> unhealthyReason = view.unhealthyReason(memberHealth);
+    private static MemberHealth memberHealth(MemberObservation observation, ClusterView view) {
+        Member member = observation.member();
+        Optional<String> unhealthyReason = view.unhealthyReason(member);
         Optional<MemberStatus> status = observation.status();
         return new MemberHealth(
-                memberHealth.id().hex(),
-                memberHealth.name(),
+                member.id().hex(),
+                member.name(),
                 observation.endpoint().map(URI::toString).orElse(null),
                 verdict(observation, view),
                 status.map(MemberStatus::isLeader).orElse(false),
-                memberHealth.learner(),
+                member.learner(),
                 status.map(MemberStatus::raftIndex).orElse(0L),
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L),
                 status.map(MemberStatus::dbSize).orElse(0L),
@@ -238,7 +238,7 @@ public final class HealthReporter {
         return view.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
     }
 
-    private NodeHealth node(HealthObservation observation, Duration age, AdditionalReasons additional) {
+    private NodeHealth nodeHealth(HealthObservation observation, Duration age, AdditionalReasons additional) {
         ClusterView view = observation.cluster();
         List<String> reasons = new ArrayList<>();
         if (isStale(age)) {
@@ -260,7 +260,7 @@ public final class HealthReporter {
                 node.host(),
                 localProblems.isEmpty() ? verdictIfAvailable : Verdict.UNAVAILABLE,
                 List.copyOf(reasons),
-                unit(observation.unit()),
+                toUnitView(observation.unit()),
                 observation.observedAt().toString(),
                 age.toMillis(),
                 isStale(age),
@@ -314,9 +314,8 @@ public final class HealthReporter {
         return reasons;
     }
 
-    private UnitView unit(Optional<UnitState> toUnitView) {
-        return toUnitView
-                .map(state -> new UnitView(
+    private UnitView toUnitView(Optional<UnitState> unit) {
+        return unit.map(state -> new UnitView(
                         node.unitName(),
                         node.unitKind(),
                         state.activeState().wireName(),

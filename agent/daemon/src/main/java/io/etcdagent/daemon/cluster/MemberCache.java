@@ -55,13 +55,13 @@ public final class MemberCache {
     public record PersistedMember(
             String id, String name, List<String> peerUrls, List<String> clientUrls, boolean learner) {
 
-        private static PersistedMember of(Member toMember) {
+        private static PersistedMember of(Member member) {
             return new PersistedMember(
-                    toMember.id().hex(),
-                    toMember.name(),
-                    toMember.peerUrls().stream().map(URI::toString).toList(),
-                    toMember.clientUrls().stream().map(URI::toString).toList(),
-                    toMember.learner());
+                    member.id().hex(),
+                    member.name(),
+                    member.peerUrls().stream().map(URI::toString).toList(),
+                    member.clientUrls().stream().map(URI::toString).toList(),
+                    member.learner());
         }
 
         private Member toMember() {

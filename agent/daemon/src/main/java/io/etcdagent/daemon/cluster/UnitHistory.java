@@ -106,7 +106,8 @@ public final class UnitHistory {
          * as external, because the operation may stop and start etcd several times and reports the result itself. While
          * its hook is running, a reboot does not count either, because the hook may have caused it.
          *
-         * @param startPending whether the agent was about to start etcd outside an operation when this observation was made
+         * @param startPending whether the agent was about to start etcd outside an operation when this observation
+         *     was made
          * @param lastOperation must be read after the later observation, or a stop shown by that observation could be
          *     missing
          */
