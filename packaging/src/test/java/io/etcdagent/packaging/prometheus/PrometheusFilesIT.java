@@ -74,11 +74,11 @@ class PrometheusFilesIT {
     void ruleTests_coverFiringAndSilentCaseOfEveryAlert() throws Exception {
         Set<String> firing = new TreeSet<>();
         Set<String> silent = new TreeSet<>();
-        for (Object test : list(map(read(RULE_TESTS)).get("tests"))) {
-            for (Object expected : list(map(test).getOrDefault("promql_expr_test", List.of()))) {
+        for (Object test : asList(asMap(read(RULE_TESTS)).get("tests"))) {
+            for (Object expected : asList(asMap(test).getOrDefault("promql_expr_test", List.of()))) {
                 String alert =
-                        String.valueOf(map(expected).get("expr")).replaceAll(".*alertname=\"([A-Za-z]+)\".*", "$1");
-                (list(map(expected).get("exp_samples")).isEmpty() ? silent : firing).add(alert);
+                        String.valueOf(asMap(expected).get("expr")).replaceAll(".*alertname=\"([A-Za-z]+)\".*", "$1");
+                (asList(asMap(expected).get("exp_samples")).isEmpty() ? silent : firing).add(alert);
             }
         }
         Set<String> alertNames = alerts().stream()
@@ -94,11 +94,11 @@ class PrometheusFilesIT {
     void alerts_haveAnnotationsAndSeverity() throws Exception {
         for (Map<String, Object> alert : alerts()) {
             String name = String.valueOf(alert.get("alert"));
-            Map<String, Object> annotations = map(alert.get("annotations"));
+            Map<String, Object> annotations = asMap(alert.get("annotations"));
             assertEquals(Set.of("summary", "description", "command"), annotations.keySet(), name);
             assertTrue(
                     Set.of("warning", "critical")
-                            .contains(String.valueOf(map(alert.get("labels")).get("severity"))),
+                            .contains(String.valueOf(asMap(alert.get("labels")).get("severity"))),
                     name);
         }
     }
@@ -145,15 +145,15 @@ class PrometheusFilesIT {
     @Test
     void dashboard_panelsDoNotOverlap() throws Exception {
         Set<String> occupiedCells = new HashSet<>();
-        for (Object panel : list(map(read(DASHBOARD)).get("panels"))) {
-            Map<String, Object> position = map(map(panel).get("gridPos"));
+        for (Object panel : asList(asMap(read(DASHBOARD)).get("panels"))) {
+            Map<String, Object> position = asMap(asMap(panel).get("gridPos"));
             int left = (Integer) position.getOrDefault("x", -1);
             int top = (Integer) position.getOrDefault("y", -1);
             for (int x = left; x < left + (Integer) position.getOrDefault("w", 0); x++) {
                 for (int y = top; y < top + (Integer) position.getOrDefault("h", 0); y++) {
                     assertTrue(
                             x >= 0 && x < 24 && occupiedCells.add(x + "," + y),
-                            () -> String.valueOf(map(panel).get("title")));
+                            () -> String.valueOf(asMap(panel).get("title")));
                 }
             }
         }
@@ -161,47 +161,45 @@ class PrometheusFilesIT {
     }
 
     /** Returns the labels of every exported series name, including the series of histograms. */
-    private static Map<String, Set<String>> exported() {
-        Map<String, Set<String>> exported = new HashMap<>();
-        exported.put("up", TARGET_LABELS);
+    private static Map<String, Set<String>> exportedSeries() {
+        Map<String, Set<String>> exportedSeries = new HashMap<>();
+        exportedSeries.put("up", TARGET_LABELS);
         for (Metric metric : Metric.ALL) {
             Set<String> labels = new TreeSet<>(metric.labels());
             labels.addAll(TARGET_LABELS);
             if (Set.of("gauge", "counter").contains(metric.type())) {
-                exported.put(metric.name(), labels);
+                exportedSeries.put(metric.name(), labels);
             } else {
-                exported.put(metric.name() + "_sum", labels);
-                exported.put(metric.name() + "_count", labels);
+                exportedSeries.put(metric.name() + "_sum", labels);
+                exportedSeries.put(metric.name() + "_count", labels);
                 Set<String> bucketLabels = new TreeSet<>(labels);
                 bucketLabels.add("le");
-                exported.put(metric.name() + "_bucket", bucketLabels);
+                exportedSeries.put(metric.name() + "_bucket", bucketLabels);
             }
         }
-        return exported;
+        return exportedSeries;
     }
 
     private static Set<String> assertAllExported(Collection<String> expressions) {
-        Map<String, Set<String>> exported = exported();
+        Map<String, Set<String>> exportedSeries = exportedSeries();
         Set<String> referenced = new TreeSet<>();
         for (String expression : expressions) {
             Matcher metric = METRIC.matcher(STRING_LITERAL.matcher(expression).replaceAll("\"\""));
             while (metric.find()) {
                 String name = metric.group(1);
                 referenced.add(name);
-                Set<String> labels = exported.getOrDefault(name, Set.of());
+                Set<String> labels = exportedSeries.getOrDefault(name, Set.of());
                 String selector = Optional.ofNullable(metric.group(2)).orElse("");
                 MATCHED_LABEL
                         .matcher(selector)
                         .results()
                         .map(label -> label.group(1))
-                        .forEach(label -> {
-                            assertTrue(
-                                    labels.contains(label), () -> name + " has no label " + label + ", only " + labels);
-                        });
+                        .forEach(label -> assertTrue(
+                                labels.contains(label), () -> name + " has no label " + label + ", only " + labels));
             }
         }
         Set<String> unknown = new TreeSet<>(referenced);
-        unknown.removeAll(exported.keySet());
+        unknown.removeAll(exportedSeries.keySet());
         assertEquals(Set.of(), unknown);
         return referenced;
     }
@@ -224,8 +222,8 @@ class PrometheusFilesIT {
 
     private static List<Map<String, Object>> alerts() throws IOException {
         List<Map<String, Object>> alerts = new ArrayList<>();
-        for (Object group : list(map(read(RULES)).get("groups"))) {
-            list(map(group).get("rules")).forEach(rule -> alerts.add(map(rule)));
+        for (Object group : asList(asMap(read(RULES)).get("groups"))) {
+            asList(asMap(group).get("rules")).forEach(rule -> alerts.add(asMap(rule)));
         }
         return alerts;
     }
@@ -236,12 +234,12 @@ class PrometheusFilesIT {
     }
 
     @SuppressWarnings("unchecked") // All keys in these documents are strings.
-    private static Map<String, Object> map(@Nullable Object node) {
+    private static Map<String, Object> asMap(@Nullable Object node) {
         return (Map<String, Object>) Objects.requireNonNull(node);
     }
 
     @SuppressWarnings("unchecked")
-    private static List<Object> list(@Nullable Object node) {
+    private static List<Object> asList(@Nullable Object node) {
         return (List<Object>) Objects.requireNonNull(node);
     }
 

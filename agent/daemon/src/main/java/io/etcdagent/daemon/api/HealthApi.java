@@ -229,7 +229,7 @@ public final class HealthApi implements AgentApi.Health {
     private static Notice describe(Disruption disruption) {
         Notice notice = Notice.of(disruption.describe() + ".")
                 .withDetail("Other restarts are blocked until the member is healthy again.");
-        if (disruption.keepsMemberDown()) {
+        if (disruption.isKeepingMemberDown()) {
             return notice.withNext("To start it, run on " + disruption.host(), "etcd-agentctl start");
         }
         return notice.withDetail(describeActivity(disruption.kind()))

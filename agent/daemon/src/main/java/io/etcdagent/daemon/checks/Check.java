@@ -147,8 +147,8 @@ public enum Check {
         return unit.syntax + ", or " + OFF;
     }
 
-    boolean isViolated(double value, double parseThreshold) {
+    boolean isViolated(double value, double threshold) {
         boolean lowerIsWorse = this == DISK_FREE || this == CERTIFICATE_EXPIRY;
-        return lowerIsWorse ? value < parseThreshold : value > parseThreshold;
+        return lowerIsWorse ? value < threshold : value > threshold;
     }
 }

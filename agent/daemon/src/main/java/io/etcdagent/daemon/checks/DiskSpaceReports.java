@@ -27,8 +27,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Publishes the local member's free disk space, so that any agent can safely clear the NOSPACE alarm.
  *
- * <p>Under that alarm etcd rejects puts but accepts deletes. A report is therefore written in advance, under the
- * agent's lease, and deleted once it is misleading and cannot be replaced. Any existing report is reliable.
+ * <p>While that alarm is active, etcd rejects puts but accepts deletes. A report is therefore written in advance, under
+ * the agent's lease, and deleted if it becomes inaccurate and cannot be updated. An existing report can thus be
+ * trusted.
  */
 public final class DiskSpaceReports implements AutoCloseable {
 
@@ -115,7 +116,8 @@ public final class DiskSpaceReports implements AutoCloseable {
     }
 
     /**
-     * Returns whether a report neither allows a defragmentation without enough space nor greatly overstates a shortage.
+     * Returns whether a report is still usable: it must not allow a defragmentation that lacks the required space, and
+     * it must not understate scarce space by more than 25%.
      */
     static boolean isAccurate(long reported, long free, long required) {
         return reported >= required ? free >= required : free >= reported && free - free / 4 <= reported;

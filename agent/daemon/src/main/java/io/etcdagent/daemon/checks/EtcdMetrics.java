@@ -15,12 +15,12 @@ import java.util.regex.Pattern;
  * One scrape of etcd's metrics endpoint. Values are cumulative since etcd started, in seconds and bytes. The optional
  * ones are not reported by every version.
  *
- * @param atNanos the time of the scrape, on a monotonic clock
+ * @param timestampNanos the time of the scrape, on a monotonic clock
  * @param leaderChanges the number of leader changes seen, including the first election
  * @param quota the database size limit, or a negative value if unlimited
  */
 public record EtcdMetrics(
-        long atNanos,
+        long timestampNanos,
         Histogram walFsync,
         Histogram backendCommit,
         double leaderChanges,
@@ -75,14 +75,16 @@ public record EtcdMetrics(
         double quantile(double fraction) {
             double rank = fraction * (double) count;
             double lowerBound = 0;
-            long below = 0;
+            long lowerCount = 0;
             for (Bucket bucket : buckets) {
-                if ((double) bucket.count() >= rank && bucket.count() > below) {
+                if ((double) bucket.count() >= rank && bucket.count() > lowerCount) {
                     return lowerBound
-                            + (bucket.bound() - lowerBound) * (rank - below) / (double) (bucket.count() - below);
+                            + (bucket.bound() - lowerBound)
+                                    * (rank - lowerCount)
+                                    / (double) (bucket.count() - lowerCount);
                 }
                 lowerBound = bucket.bound();
-                below = bucket.count();
+                lowerCount = bucket.count();
             }
             return lowerBound;
         }
@@ -93,7 +95,7 @@ public record EtcdMetrics(
      *
      * @throws IOException if all URLs fail. The message lists each error
      */
-    static EtcdMetrics read(EtcdHttp http, List<URI> urls, long atNanos) throws IOException {
+    static EtcdMetrics read(EtcdHttp http, List<URI> urls, long timestampNanos) throws IOException {
         List<String> failures = new ArrayList<>();
         for (URI url : urls) {
             try {
@@ -101,7 +103,7 @@ public record EtcdMetrics(
                 if (response.status() != 200) {
                     throw new IOException("HTTP status " + response.status());
                 }
-                return parse(response.body(), atNanos);
+                return parse(response.body(), timestampNanos);
             } catch (IOException e) {
                 failures.add(url + "/metrics: " + e.getMessage());
             }
@@ -114,11 +116,11 @@ public record EtcdMetrics(
      *
      * @throws IOException if the page is truncated or not from etcd
      */
-    static EtcdMetrics parse(String page, long atNanos) throws IOException {
+    static EtcdMetrics parse(String page, long timestampNanos) throws IOException {
         Map<String, Double> samples = new LinkedHashMap<>();
         SAMPLE.matcher(page).results().forEach(line -> samples.put(line.group(1), Double.valueOf(line.group(2))));
         return new EtcdMetrics(
-                atNanos,
+                timestampNanos,
                 histogram(samples, "etcd_disk_wal_fsync_duration_seconds"),
                 histogram(samples, "etcd_disk_backend_commit_duration_seconds"),
                 required(samples, "etcd_server_leader_changes_seen_total"),

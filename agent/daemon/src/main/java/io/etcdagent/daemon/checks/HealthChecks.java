@@ -69,7 +69,7 @@ public record HealthChecks(
 
     private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
 
-    /** Thrown when a check cannot be evaluated. The message is the cause. */
+    /** Thrown when a check cannot be evaluated. The message states the reason. */
     private static final class NoResultException extends Exception {
 
         private static final long serialVersionUID = 1;
@@ -114,7 +114,7 @@ public record HealthChecks(
         }
     }
 
-    /** Returns a warning if the threshold is violated. The critical state is independent of the threshold. */
+    /** Builds a result that is a warning if the threshold is violated, or critical regardless of the threshold. */
     private CheckView evaluate(Check check, double value, boolean critical, String message, String remedy) {
         CheckState state = critical
                 ? CheckState.CRITICAL
@@ -169,7 +169,7 @@ public record HealthChecks(
     /** etcd counts the whole file against the quota, including free pages. */
     private CheckView quotaUse() throws NoResultException {
         // The quota is fixed while etcd runs, so an old measurement is still valid.
-        NodeMeasurements node = latest.orElseThrow(HealthChecks::notYetMeasured);
+        NodeMeasurements node = latest.orElseThrow(HealthChecks::noMeasurementException);
         OptionalLong quota = node.quota();
         if (quota.isEmpty()) {
             throw new NoResultException("the quota is not in etcd's metrics or configuration"
@@ -188,7 +188,7 @@ public record HealthChecks(
         // Inspect the file rather than the live keys, because old revisions often take up most of the space.
         String tablesCommand = node.disks().stream()
                 .findFirst()
-                .map(data -> "etcd-agentctl db tables --file " + MemberFiles.databaseFile(data.directory()))
+                .map(disk -> "etcd-agentctl db tables --file " + MemberFiles.databaseFile(disk.directory()))
                 .orElse("etcd-agentctl tables");
         return evaluate(
                 Check.QUOTA_USE,
@@ -228,17 +228,17 @@ public record HealthChecks(
         return 100.0 * (status.dbSize() - status.dbSizeInUse()) / status.dbSize();
     }
 
-    private CheckView latency(Check check, String operation, Function<EtcdMetrics, Histogram> latencies)
+    private CheckView latency(Check check, String operation, Function<EtcdMetrics, Histogram> histogramGetter)
             throws NoResultException {
         List<EtcdMetrics> samples = metrics(LATENCY_WINDOW);
-        Histogram observed = latencies.apply(last(samples)).since(latencies.apply(samples.get(0)));
-        if (observed.count() <= 0) {
+        Histogram histogram = histogramGetter.apply(last(samples)).since(histogramGetter.apply(samples.get(0)));
+        if (histogram.count() <= 0) {
             return ok(check, "No writes in the last " + formatWindow(samples) + ".");
         }
-        double p99 = observed.quantile(0.99);
-        if (observed.count() < MIN_SAMPLES && check.isViolated(p99, threshold(check))) {
+        double p99 = histogram.quantile(0.99);
+        if (histogram.count() < MIN_SAMPLES && check.isViolated(p99, threshold(check))) {
             throw new NoResultException(
-                    "too few samples (" + observed.count() + " in the last " + formatWindow(samples) + ")");
+                    "too few samples (" + histogram.count() + " in the last " + formatWindow(samples) + ")");
         }
         return evaluate(
                 check,
@@ -361,7 +361,7 @@ public record HealthChecks(
 
     /** Returns the latest measurement, or throws if it is missing or stale. */
     private NodeMeasurements requireMeasurement() throws NoResultException {
-        NodeMeasurements node = latest.orElseThrow(HealthChecks::notYetMeasured);
+        NodeMeasurements node = latest.orElseThrow(HealthChecks::noMeasurementException);
         if (age.compareTo(MAX_MEASUREMENT_AGE) > 0) {
             throw new NoResultException("measurements have been stuck for " + formatDuration(seconds(age))
                     + ". Check etcd's disk and journalctl -u etcd-agent -n 50");
@@ -369,7 +369,7 @@ public record HealthChecks(
         return node;
     }
 
-    private static NoResultException notYetMeasured() {
+    private static NoResultException noMeasurementException() {
         return new NoResultException("the first measurement has not completed yet");
     }
 
@@ -386,7 +386,8 @@ public record HealthChecks(
             throw new NoResultException(node.etcdMetricsFailure().get());
         }
         List<EtcdMetrics> samples = node.etcdMetrics().stream()
-                .filter(candidate -> last(node.etcdMetrics()).atNanos() - candidate.atNanos() <= window.toNanos())
+                .filter(candidate ->
+                        last(node.etcdMetrics()).timestampNanos() - candidate.timestampNanos() <= window.toNanos())
                 .toList();
         if (samples.size() < 2) {
             throw new NoResultException("waiting for a second scrape of etcd's metrics");
@@ -399,7 +400,7 @@ public record HealthChecks(
     }
 
     private static String formatWindow(List<EtcdMetrics> metrics) {
-        return formatDuration((last(metrics).atNanos() - metrics.get(0).atNanos()) / 1e9);
+        return formatDuration((last(metrics).timestampNanos() - metrics.get(0).timestampNanos()) / 1e9);
     }
 
     private static double seconds(Duration duration) {

@@ -18,7 +18,7 @@ import java.util.OptionalLong;
  * @param disks the file systems of etcd's data and WAL, or empty if their paths are unknown
  * @param certificates the certificate and CA files of etcd and the agent
  * @param process the local etcd process, or empty if it is not running or cannot be inspected
- * @param atNanos the time of the measurement, on a monotonic clock
+ * @param timestampNanos the time of the measurement, on a monotonic clock
  */
 public record NodeMeasurements(
         List<EtcdMetrics> etcdMetrics,
@@ -27,7 +27,7 @@ public record NodeMeasurements(
         List<DiskSpace> disks,
         List<CertificateFile> certificates,
         Optional<ProcessStats> process,
-        long atNanos) {
+        long timestampNanos) {
 
     /** Returns the latest scrape, or empty if it failed. */
     public Optional<EtcdMetrics> latestEtcdMetrics() {

@@ -56,22 +56,25 @@ public final class NodeMonitor implements AutoCloseable {
     /**
      * The resources to measure.
      *
-     * @param metrics the URLs that may serve etcd's metrics
+     * @param metricsUrls the URLs that may serve etcd's metrics
      * @param quota the configured quota, used if the metrics do not report one
      * @param directories etcd's data directory, and its WAL directory if separate
      * @param certificates the certificate and CA files of etcd and the agent
      */
-    public record Sources(List<URI> metrics, OptionalLong quota, List<Path> directories, List<Path> certificates) {
+    public record Sources(List<URI> metricsUrls, OptionalLong quota, List<Path> directories, List<Path> certificates) {
 
         /**
          * Derives the sources from the configuration of the member and the agent.
          *
          * @param endpoint the member's client URL
-         * @param client the agent's client TLS files
-         * @param listener the certificate files of the agent's listener
+         * @param clientTls the agent's client TLS files
+         * @param listenerCertificates the certificate files of the agent's listener
          */
         public static Sources of(
-                URI endpoint, Optional<LocalMember> member, Optional<TlsFiles> client, List<Path> listener) {
+                URI endpoint,
+                Optional<LocalMember> member,
+                Optional<TlsFiles> clientTls,
+                List<Path> listenerCertificates) {
             return new Sources(
                     Stream.concat(
                                     member.stream().flatMap(localMember -> localMember.metricsUrls().stream()),
@@ -91,9 +94,9 @@ public final class NodeMonitor implements AutoCloseable {
                             .toList(),
                     Stream.of(
                                     member.stream().flatMap(localMember -> localMember.certificateFiles().stream()),
-                                    client.stream().map(TlsFiles::ca),
-                                    client.flatMap(TlsFiles::cert).stream(),
-                                    listener.stream())
+                                    clientTls.stream().map(TlsFiles::ca),
+                                    clientTls.flatMap(TlsFiles::cert).stream(),
+                                    listenerCertificates.stream())
                             .flatMap(files -> files)
                             .distinct()
                             .toList());
@@ -138,14 +141,14 @@ public final class NodeMonitor implements AutoCloseable {
     /** Returns the time since the latest measurement, or since startup if there is none. */
     public Duration age() {
         return Duration.ofNanos(
-                time.nanos() - latest().map(NodeMeasurements::atNanos).orElse(startNanos));
+                time.nanos() - latest().map(NodeMeasurements::timestampNanos).orElse(startNanos));
     }
 
     /** Queries etcd for its current quota, which may have been raised since the last measurement. */
     public OptionalLong currentQuota() {
         try {
             OptionalDouble quota =
-                    EtcdMetrics.read(http, sources.metrics(), time.nanos()).quota();
+                    EtcdMetrics.read(http, sources.metricsUrls(), time.nanos()).quota();
             return quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : OptionalLong.empty();
         } catch (IOException e) {
             return OptionalLong.empty();
@@ -158,8 +161,8 @@ public final class NodeMonitor implements AutoCloseable {
     }
 
     /**
-     * Measures and returns the delay until the next measurement. The delay is short after the first one, when etcd's
-     * PID is not known yet, and after a critical result, which degrades the node until it clears.
+     * Takes a measurement and returns the delay until the next one. The delay is shorter after the first measurement,
+     * when etcd's PID is not known yet, and after a critical result, which degrades the node until it clears.
      */
     private Duration poll() {
         boolean first = latest == null;
@@ -173,9 +176,9 @@ public final class NodeMonitor implements AutoCloseable {
         Optional<String> failure = Optional.empty();
         OptionalDouble quota = OptionalDouble.empty();
         try {
-            EtcdMetrics sample = EtcdMetrics.read(http, sources.metrics(), time.nanos());
+            EtcdMetrics sample = EtcdMetrics.read(http, sources.metricsUrls(), time.nanos());
             metrics.removeIf(previous -> !sample.isSameProcess(previous)
-                    || sample.atNanos() - previous.atNanos() > METRICS_RETENTION.toNanos());
+                    || sample.timestampNanos() - previous.timestampNanos() > METRICS_RETENTION.toNanos());
             metrics.add(sample);
             quota = sample.quota();
         } catch (IOException e) {

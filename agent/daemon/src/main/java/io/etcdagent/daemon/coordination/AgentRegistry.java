@@ -40,7 +40,7 @@ public final class AgentRegistry implements AutoCloseable {
     private final Loop loop;
     private final DedupLogger errorLog = new DedupLogger(log);
 
-    // Written by the loop thread and, after it has stopped, by the thread that calls close().
+    // Written by the loop thread and, once that thread has stopped, by the thread that calls close().
     private volatile @Nullable LeaseId lease;
     private @Nullable String registeredMemberId;
     private Deadline nextRenewal;
@@ -58,7 +58,7 @@ public final class AgentRegistry implements AutoCloseable {
         this.localEntry = localEntry;
         this.time = time;
         this.nextRenewal = time.after(Duration.ZERO);
-        this.loop = new Loop("registry", this::keepRegistered, time);
+        this.loop = new Loop("registry", this::poll, time);
     }
 
     public void start() {
@@ -90,7 +90,7 @@ public final class AgentRegistry implements AutoCloseable {
         return loop.timeSinceProgress();
     }
 
-    private Duration keepRegistered() {
+    private Duration poll() {
         Optional<AgentView> entry = localEntry.get();
         if (entry.isEmpty()) {
             return STARTUP_POLL_INTERVAL;
@@ -112,7 +112,8 @@ public final class AgentRegistry implements AutoCloseable {
                 lease = leaseId;
             }
             String key = keys.agent(MemberId.parse(entry.memberId()));
-            // The entry may have been deleted. Write it only if necessary, because etcd rejects puts under NOSPACE.
+            // The entry may have been deleted. Write it only if necessary, because etcd rejects puts during a NOSPACE
+            // alarm.
             Optional<KeyValue> existing = etcd.get(key, callTimeout);
             if (existing.isEmpty() || existing.get().lease() != leaseId.value()) {
                 etcd.commit(Transaction.begin().put(key, VersionedJson.write(entry), leaseId), callTimeout);

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.coordination;
 import io.etcdagent.daemon.etcd.EtcdException;
 import org.jspecify.annotations.Nullable;
 
-/** Thrown when the agents' shared state in etcd cannot be read or written, or is in conflict with an update. */
+/** Thrown when the agents' shared state in etcd cannot be read or written, or an update conflicts with it. */
 public sealed class CoordinationException extends Exception {
 
     private static final long serialVersionUID = 1;

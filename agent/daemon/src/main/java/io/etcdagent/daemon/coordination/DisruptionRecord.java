@@ -38,18 +38,18 @@ public final class DisruptionRecord {
             String requestedBy,
             String since) {
 
-        private Disruption withPhase(Phase next) {
+        private Disruption withPhase(Phase nextPhase) {
             return new Disruption(
-                    operation, kind, clusterId, memberId, memberName, host, next, reason, requestedBy, since);
+                    operation, kind, clusterId, memberId, memberName, host, nextPhase, reason, requestedBy, since);
         }
 
-        /** Returns whether an explicit stop may have taken effect and has not been ended by a start. */
-        public boolean keepsMemberDown() {
+        /** Returns whether a maintenance stop may have taken effect and the member has not been started since. */
+        public boolean isKeepingMemberDown() {
             return kind == OperationKind.STOP && PhaseRules.needsExplicitStart(kind, phase);
         }
 
         /** Returns whether this is a defragmentation, which never stops etcd. */
-        public boolean leavesEtcdRunning() {
+        public boolean isDefragmentation() {
             return kind == OperationKind.DEFRAGMENT;
         }
 
@@ -61,13 +61,13 @@ public final class DisruptionRecord {
         }
 
         private String describeState() {
-            if (leavesEtcdRunning()) {
+            if (isDefragmentation()) {
                 return "may be unresponsive during defragmentation";
             }
             if (kind == OperationKind.REBOOT_LOCK) {
                 return "may be down for a reboot";
             }
-            return keepsMemberDown() ? "is stopped for maintenance" : "may be down for maintenance";
+            return isKeepingMemberDown() ? "is stopped for maintenance" : "may be down for maintenance";
         }
     }
 
@@ -132,12 +132,13 @@ public final class DisruptionRecord {
     }
 
     /** Updates the record's phase, unless the record has been modified since it was last read. */
-    public StoredDisruption advance(StoredDisruption owned, Phase next) throws CoordinationException {
-        StoredDisruption current = write(ifUnchanged(owned), owned.disruption().withPhase(next), "update")
-                .filter(stored -> stored.token() == owned.token())
-                .orElseThrow(() -> removedException(owned));
-        if (current.disruption().phase() != next) {
-            throw modifiedException(owned);
+    public StoredDisruption advance(StoredDisruption ownedRecord, Phase nextPhase) throws CoordinationException {
+        StoredDisruption current = write(
+                        ifUnchanged(ownedRecord), ownedRecord.disruption().withPhase(nextPhase), "update")
+                .filter(stored -> stored.token() == ownedRecord.token())
+                .orElseThrow(() -> removedException(ownedRecord));
+        if (current.disruption().phase() != nextPhase) {
+            throw modifiedException(ownedRecord);
         }
         return current;
     }
@@ -152,8 +153,9 @@ public final class DisruptionRecord {
     /**
      * Reads an owned record again. Use this after a write with an unknown outcome, which may have changed its revision.
      */
-    public StoredDisruption reread(StoredDisruption owned) throws CoordinationException {
-        return read().filter(current -> current.token() == owned.token()).orElseThrow(() -> removedException(owned));
+    public StoredDisruption reread(StoredDisruption ownedRecord) throws CoordinationException {
+        return read().filter(current -> current.token() == ownedRecord.token())
+                .orElseThrow(() -> removedException(ownedRecord));
     }
 
     /** Deletes the record with the given token, if it still exists. */
@@ -182,9 +184,9 @@ public final class DisruptionRecord {
         return read();
     }
 
-    private static CoordinationException removedException(StoredDisruption owned) {
-        return new CoordinationException(
-                "The disruption record of operation " + owned.disruption().operation() + " was deleted externally");
+    private static CoordinationException removedException(StoredDisruption ownedRecord) {
+        return new CoordinationException("The disruption record of operation "
+                + ownedRecord.disruption().operation() + " was deleted externally");
     }
 
     private static CoordinationException modifiedException(StoredDisruption expected) {

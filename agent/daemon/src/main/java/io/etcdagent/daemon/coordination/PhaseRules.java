@@ -22,8 +22,8 @@ import java.util.EnumSet;
 import java.util.Set;
 
 /**
- * What an operation may have done to etcd, given the last phase in its checkpoint or disruption record. A phase is
- * recorded before it starts, so its effect may or may not have happened.
+ * Determines what an operation may have done to etcd, given the last phase in its checkpoint or disruption record. A
+ * phase is recorded before it starts, so it may or may not have taken effect.
  *
  * <p>The sets are explicit so that crash recovery does not depend on the declaration order of {@link Phase}.
  */
@@ -67,16 +67,16 @@ public final class PhaseRules {
     }
 
     /**
-     * Returns whether the member must be left alone until an operator starts it. A stop that failed is being reverted
-     * from {@link Phase#START} on.
+     * Returns whether the member must stay down until an operator starts it. This excludes {@link Phase#START} and
+     * later phases, in which a failed stop is reverted.
      */
     public static boolean needsExplicitStart(OperationKind kind, Phase phase) {
         return kind.needsExplicitStart() && (phase == STOP || phase == HOOK);
     }
 
     /**
-     * Returns whether a replacement is past its point of no return. For a recovery that is the removal of the old
-     * member. A rebuild removes no member and reaches it with {@link Phase#MOVE_ASIDE}.
+     * Returns whether a replacement is past its point of no return. For a recovery, that point is the removal of the
+     * old member. For a rebuild, which removes no member, it is {@link Phase#MOVE_ASIDE}.
      */
     public static boolean isCommittedReplacement(OperationKind kind, Phase phase) {
         return kind.createsNewMember() && REPLACEMENT_COMMITTED.contains(phase);

@@ -19,8 +19,8 @@ import org.slf4j.LoggerFactory;
  * lock} uses the same keys, so an operator can block all restarts with it. The lock only provides ordering. Mutual
  * exclusion of stops is guaranteed by the {@link DisruptionRecord}.
  *
- * <p>Each key has a lease that its {@link Claim} keeps alive. {@link Claim#remainingValidity} tells how long the holder
- * may still rely on the lock.
+ * <p>Each key has a lease that its {@link Claim} keeps alive. {@link Claim#remainingValidity} returns how long the
+ * holder may still rely on the lock.
  */
 public final class RestartLock {
 

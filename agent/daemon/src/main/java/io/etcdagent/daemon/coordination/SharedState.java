@@ -66,7 +66,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
 
     private record Listener(String prefix, Runnable callback) {}
 
-    private record PollResult(State state, long atNanos, Optional<String> failure) {}
+    private record PollResult(State state, long timestampNanos, Optional<String> failure) {}
 
     private enum WatchState {
         DISCONNECTED,
@@ -201,7 +201,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
             }
 
             @Override
-            public void onError(EtcdException reason) {
+            public void onError(EtcdException error) {
                 watchState = WatchState.DISCONNECTED;
                 invalidate(cacheKey -> true);
             }
@@ -216,14 +216,14 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         } catch (CoordinationException.UnsupportedFormatException e) {
             return new PollResult(new State.Unsupported(e.getMessage()), startNanos, Optional.empty());
         } catch (CoordinationException e) {
-            return new PollResult(previous.state(), previous.atNanos(), Optional.of(e.getMessage()));
+            return new PollResult(previous.state(), previous.timestampNanos(), Optional.of(e.getMessage()));
         }
     }
 
     /** Returns the last known disruption record without blocking. */
     public CachedDisruption disruption() {
         PollResult latest = lastPoll;
-        Duration age = Duration.ofNanos(Math.max(0, time.nanos() - latest.atNanos()));
+        Duration age = Duration.ofNanos(Math.max(0, time.nanos() - latest.timestampNanos()));
         return new CachedDisruption(latest.state(), age, latest.failure());
     }
 

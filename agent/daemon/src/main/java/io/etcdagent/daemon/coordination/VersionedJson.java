@@ -18,7 +18,7 @@ public final class VersionedJson {
 
     /** Used to read the version first. Boxed, because a missing {@code int} would be read as 0. */
     @Json
-    public record Versioned(Integer version) {}
+    public record VersionHeader(Integer version) {}
 
     private VersionedJson() {}
 
@@ -35,7 +35,7 @@ public final class VersionedJson {
     public static <T extends Record> T read(String json, Class<T> type, String source) throws CoordinationException {
         byte[] bytes = json.getBytes(StandardCharsets.UTF_8);
         try {
-            int version = Messages.read(bytes, Versioned.class).version();
+            int version = Messages.read(bytes, VersionHeader.class).version();
             if (version != VERSION) {
                 throw new CoordinationException.UnsupportedFormatException(
                         source + " has format version " + version + ", but this agent supports only version " + VERSION

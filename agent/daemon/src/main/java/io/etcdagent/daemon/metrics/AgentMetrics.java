@@ -158,7 +158,7 @@ public final class AgentMetrics {
         page.put("etcd_agent_member_list_age_seconds", cluster.listAge());
         Map<Member, MemberStatus> statuses = cluster.statusByMember();
         double commitIndex = statuses.values().stream()
-                .mapToDouble(status -> unsigned(status.raftIndex()))
+                .mapToDouble(status -> unsignedToDouble(status.raftIndex()))
                 .max()
                 .orElse(0);
         for (Member member : list.members()) {
@@ -176,13 +176,13 @@ public final class AgentMetrics {
             PrometheusText page, MemberStatus status, double commitIndex, String name, String id) {
         page.put("etcd_agent_member_info", 1, name, id, status.version());
         page.put("etcd_agent_member_is_leader", status.isLeader(), name, id);
-        page.put("etcd_agent_member_raft_term", unsigned(status.raftTerm()), name, id);
-        page.put("etcd_agent_member_raft_index", unsigned(status.raftIndex()), name, id);
+        page.put("etcd_agent_member_raft_term", unsignedToDouble(status.raftTerm()), name, id);
+        page.put("etcd_agent_member_raft_index", unsignedToDouble(status.raftIndex()), name, id);
         page.put("etcd_agent_member_db_size_bytes", status.dbSize(), name, id);
         page.put("etcd_agent_member_db_size_in_use_bytes", status.dbSizeInUse(), name, id);
         // etcd 3.3 does not send this field, which then reads as 0.
         if (status.raftAppliedIndex() != 0) {
-            double applied = unsigned(status.raftAppliedIndex());
+            double applied = unsignedToDouble(status.raftAppliedIndex());
             page.put("etcd_agent_member_raft_applied_index", applied, name, id);
             page.put("etcd_agent_member_raft_lag_entries", Math.max(0, commitIndex - applied), name, id);
         }
@@ -195,7 +195,7 @@ public final class AgentMetrics {
     }
 
     /** Converts an unsigned 64-bit integer. */
-    static double unsigned(long bits) {
+    static double unsignedToDouble(long bits) {
         return bits >= 0 ? (double) bits : (bits >>> 1) * 2.0;
     }
 
@@ -204,8 +204,8 @@ public final class AgentMetrics {
             Mark mark = marks.get(member.id());
             if (mark != null) {
                 String id = member.id().hex();
-                page.put("etcd_agent_member_high_water_term", unsigned(mark.term()), member.name(), id);
-                page.put("etcd_agent_member_high_water_index", unsigned(mark.index()), member.name(), id);
+                page.put("etcd_agent_member_high_water_term", unsignedToDouble(mark.term()), member.name(), id);
+                page.put("etcd_agent_member_high_water_index", unsignedToDouble(mark.index()), member.name(), id);
             }
         }
     }
@@ -238,14 +238,14 @@ public final class AgentMetrics {
         page.put("etcd_agent_etcd_wal_fsync_duration_seconds", metrics.walFsync());
         page.put("etcd_agent_etcd_backend_commit_duration_seconds", metrics.backendCommit());
         page.put("etcd_agent_etcd_leader_changes_seen_total", metrics.leaderChanges());
-        metrics.proposalsPending().ifPresent(writes -> page.put("etcd_agent_etcd_proposals_pending", writes));
-        metrics.proposalsFailed().ifPresent(writes -> page.put("etcd_agent_etcd_proposals_failed_total", writes));
-        metrics.slowApplies().ifPresent(entries -> page.put("etcd_agent_etcd_slow_applies_total", entries));
+        metrics.proposalsPending().ifPresent(count -> page.put("etcd_agent_etcd_proposals_pending", count));
+        metrics.proposalsFailed().ifPresent(count -> page.put("etcd_agent_etcd_proposals_failed_total", count));
+        metrics.slowApplies().ifPresent(count -> page.put("etcd_agent_etcd_slow_applies_total", count));
     }
 
-    static void writeDisruption(PrometheusText page, CachedDisruption latest) {
-        page.put("etcd_agent_disruption_read_age_seconds", latest.age());
-        if (latest.state() instanceof CachedDisruption.State.Present present) {
+    static void writeDisruption(PrometheusText page, CachedDisruption cachedDisruption) {
+        page.put("etcd_agent_disruption_read_age_seconds", cachedDisruption.age());
+        if (cachedDisruption.state() instanceof CachedDisruption.State.Present present) {
             Disruption record = present.stored().disruption();
             String name = record.memberName();
             String id = record.memberId();
@@ -254,31 +254,30 @@ public final class AgentMetrics {
             try {
                 long since = Instant.parse(record.since()).getEpochSecond();
                 page.put("etcd_agent_disruption_start_timestamp_seconds", since, name, id, kind);
-            } catch (DateTimeException e) {
-                // Written by another agent version. The disruption itself is still reported above.
-                return;
+            } catch (DateTimeException ignored) {
+                // The timestamp is from another agent version. The disruption itself is still reported above.
             }
         }
     }
 
-    static void writeOperations(PrometheusText page, Optional<OperationKind> running, PendingWork pending) {
+    static void writeOperations(PrometheusText page, Optional<OperationKind> runningKind, PendingWork pendingWork) {
         for (OperationKind kind : OperationKind.values()) {
-            page.put("etcd_agent_operation_running", running.equals(Optional.of(kind)), kind.wireName());
+            page.put("etcd_agent_operation_running", kind == runningKind.orElse(null), kind.wireName());
         }
-        page.put("etcd_agent_pending_work", pending instanceof PendingWork.Cleanup, "cleanup");
-        page.put("etcd_agent_pending_work", pending instanceof PendingWork.MemberUnhealthy, "unhealthy");
-        page.put("etcd_agent_pending_work", pending instanceof PendingWork.Maintenance, "maintenance");
+        page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.Cleanup, "cleanup");
+        page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.MemberUnhealthy, "unhealthy");
+        page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.Maintenance, "maintenance");
     }
 
-    static void writeRollout(PrometheusText page, RolloutView latest) {
+    static void writeRollout(PrometheusText page, RolloutView rollout) {
         for (RolloutState state : RolloutState.values()) {
             // Planned rollouts are never stored in etcd.
             if (state != RolloutState.PLANNED) {
-                page.put("etcd_agent_rollout_state", latest.state() == state, state.wireName());
+                page.put("etcd_agent_rollout_state", rollout.state() == state, state.wireName());
             }
         }
         for (RolloutMemberState state : RolloutMemberState.values()) {
-            page.put("etcd_agent_rollout_members", latest.membersInState(state).size(), state.wireName());
+            page.put("etcd_agent_rollout_members", rollout.membersInState(state).size(), state.wireName());
         }
     }
 
@@ -308,9 +307,8 @@ public final class AgentMetrics {
                     default -> {}
                 }
             }
-        } catch (IOException e) {
+        } catch (IOException ignored) {
             // /proc is missing or mounted with hidepid. Omit the memory metrics.
-            return;
         }
     }
 }

@@ -51,7 +51,9 @@ public final class EventCounters {
 
     private final LongSupplier nanoClock;
 
-    // Guarded by this, as are phases and claims. Keyed by metric name, then by label values.
+    // All three collections are guarded by this.
+
+    /** Counter values, keyed by metric name, then by label values. */
     private final Map<String, Map<List<String>, Long>> counts = new LinkedHashMap<>();
 
     /** Phase durations, keyed by label values. */

@@ -17,7 +17,7 @@ import java.util.stream.Collectors;
  */
 final class PrometheusText {
 
-    /** Several times what a nine-member cluster needs. */
+    /** The series limit per metric, which is several times what a nine-member cluster needs. */
     static final int MAX_SERIES = 512;
 
     /** In UTF-16 code units. Enough for any realistic path or URL. */

@@ -210,7 +210,7 @@ final class CrashRecovery {
             return running.mayHaveStoppedEtcd() ? startAndVerify(state) : complete(state, true);
         }
         boolean sameOperation = latest != null && latest.operationId().equals(disruption.operation());
-        boolean stopOnlyInRecord = disruption.keepsMemberDown() && running == null && !sameOperation;
+        boolean stopOnlyInRecord = disruption.isKeepingMemberDown() && running == null && !sameOperation;
         if (stopOnlyInRecord) {
             // A stop that is refused at the last moment cannot remove its record without a quorum, and another
             // operation
@@ -488,7 +488,7 @@ final class CrashRecovery {
         // A defragmentation never stops etcd, so etcd is started only if it has crashed. The record is kept until the
         // member is healthy, because etcd continues to defragment after the agent dies.
         Disruption disruption = state.disruption();
-        boolean onlyDefragmented = !state.mayHaveStoppedEtcd() && disruption != null && disruption.leavesEtcdRunning();
+        boolean onlyDefragmented = !state.mayHaveStoppedEtcd() && disruption != null && disruption.isDefragmentation();
         if (!onlyDefragmented) {
             timer.ensureStarted();
         }
@@ -582,10 +582,10 @@ final class CrashRecovery {
         }
         try {
             StoredDisruption record = readLocalRecord(node).orElse(null);
-            if (record == null || record.disruption().keepsMemberDown()) {
+            if (record == null || record.disruption().isKeepingMemberDown()) {
                 return;
             }
-            if (record.disruption().leavesEtcdRunning()
+            if (record.disruption().isDefragmentation()
                     || startIfSafe(record.disruption().operation())) {
                 startAndVerify(new RecoveryState(node, null, record));
             }

@@ -118,7 +118,7 @@ public final class DisruptionUnlocker {
                 && operations.pendingWork() instanceof PendingWork.Maintenance maintenance) {
             throw refusal(maintenance.notice());
         }
-        if (!disruption.leavesEtcdRunning()) {
+        if (!disruption.isDefragmentation()) {
             if (operations.pendingWork() instanceof PendingWork.Cleanup cleanup) {
                 // A hook may be running, and the start below would interfere with it.
                 throw refusal(cleanup.notice().asCauseOf("The disruption record cannot be removed yet."));
@@ -140,7 +140,7 @@ public final class DisruptionUnlocker {
             Notice notice = Notice.of("The disruption record cannot be removed until the member is healthy.")
                     .withDetail(unhealthyReason.get());
             throw refusal(
-                    disruption.leavesEtcdRunning()
+                    disruption.isDefragmentation()
                             ? notice.withDetail(
                                             "Wait until the member responds. The agent did not stop it and will not start it.")
                                     .withNext(

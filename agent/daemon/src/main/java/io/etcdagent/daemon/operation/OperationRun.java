@@ -437,7 +437,7 @@ public final class OperationRun {
     public boolean wasKeptDown() {
         return checkpoint.baselineOrNone().unitDown()
                 || (previous != null && previous.keepsMemberDown())
-                || (record != null && record.disruption().keepsMemberDown());
+                || (record != null && record.disruption().isKeepingMemberDown());
     }
 
     /** An operation owns the record that it wrote. A start also owns any record of the local member. */

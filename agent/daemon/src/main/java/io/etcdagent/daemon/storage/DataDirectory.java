@@ -30,7 +30,7 @@ public final class DataDirectory {
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
     /** The mount table of this process (proc(5)). */
-    static final Path MOUNTS = Path.of("/proc/self/mountinfo");
+    static final Path MOUNTINFO = Path.of("/proc/self/mountinfo");
 
     private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
 
@@ -45,7 +45,7 @@ public final class DataDirectory {
      * @param wal etcd's {@code --wal-dir}, if set
      */
     public DataDirectory(Path directory, Optional<Path> wal) {
-        this(directory, wal, MOUNTS);
+        this(directory, wal, MOUNTINFO);
     }
 
     DataDirectory(Path directory, Optional<Path> wal, Path mounts) {
@@ -58,9 +58,9 @@ public final class DataDirectory {
     public record Rename(Path from, Path to) {}
 
     /**
-     * Returns the renames that move the member's data aside, or an empty list if it has none. The result for a given
-     * member and time is the same even if some renames have already happened. The database is moved before the WAL:
-     * etcd refuses to start with a WAL but no database, whereas it would create a new WAL for an old database.
+     * Returns the renames that move the member's data aside, or an empty list if there is no data. The result for a
+     * given member and time is the same even if some renames have already happened. The database is moved before the
+     * WAL: etcd refuses to start with a WAL but no database, whereas it would create a new WAL for an old database.
      *
      * @throws IOException if the data cannot be moved. The message includes the remedy
      */
@@ -135,7 +135,8 @@ public final class DataDirectory {
     public void moveAside(List<Rename> plan) throws IOException {
         for (Rename rename : plan) {
             if (!exists(rename.to())) {
-                // An atomic move never copies. It would replace an existing target, but there is none here.
+                // An atomic move never falls back to copying. It would replace an existing target, hence the check
+                // above.
                 Files.move(rename.from(), rename.to(), StandardCopyOption.ATOMIC_MOVE);
                 log.info("Moved {} to {}", rename.from(), rename.to());
             } else if (exists(rename.from())) {
@@ -184,17 +185,18 @@ public final class DataDirectory {
 
     /** Returns the bytes available to this user on the data directory's file system. */
     public long usableSpace() throws IOException {
-        return Files.getFileStore(nearestExisting()).getUsableSpace();
+        return Files.getFileStore(nearestExistingPath()).getUsableSpace();
     }
 
     /** Returns whether the given directory is on the same device as the data directory. */
     public boolean isOnSameDevice(Path otherDirectory) throws IOException {
         // The device number from stat(2) is the same for all mounts of a file system, including those in a sandbox.
-        return Files.getAttribute(nearestExisting(), "unix:dev").equals(Files.getAttribute(otherDirectory, "unix:dev"));
+        return Files.getAttribute(nearestExistingPath(), "unix:dev")
+                .equals(Files.getAttribute(otherDirectory, "unix:dev"));
     }
 
     /** Returns the data directory or its nearest existing ancestor. */
-    private Path nearestExisting() {
+    private Path nearestExistingPath() {
         Path candidate = directory;
         while (!Files.exists(candidate)) {
             candidate = AtomicFile.requireParent(candidate);

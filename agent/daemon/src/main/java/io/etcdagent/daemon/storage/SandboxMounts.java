@@ -20,7 +20,8 @@ public final class SandboxMounts {
     }
 
     /**
-     * Captures the currently writable directories. Existing directories that are already read-only are never reported.
+     * Captures the directories that are currently writable or do not exist yet. Directories that are already read-only
+     * are ignored.
      */
     public static SandboxMounts capture(Path dataDirectory) {
         return new SandboxMounts(Stream.of(AtomicFile.requireParent(dataDirectory), dataDirectory)
@@ -37,7 +38,7 @@ public final class SandboxMounts {
     /** Returns whether the directory is mounted in the sandbox. Returns true on error, to avoid a false report. */
     private static boolean isMounted(Path path) {
         try {
-            return DataDirectory.isMountPoint(path.toRealPath(), DataDirectory.MOUNTS);
+            return DataDirectory.isMountPoint(path.toRealPath(), DataDirectory.MOUNTINFO);
         } catch (IOException e) {
             return true;
         }

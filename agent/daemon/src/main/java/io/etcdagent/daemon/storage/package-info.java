@@ -1,6 +1,6 @@
 /**
- * Local files: the agent's crash-safe state files, and etcd's data directory, which is moved aside before a member is
- * replaced.
+ * Manages local files: the agent's crash-safe state files, and etcd's data directory, which is moved aside before a
+ * member is replaced.
  */
 @NullMarked
 package io.etcdagent.daemon.storage;

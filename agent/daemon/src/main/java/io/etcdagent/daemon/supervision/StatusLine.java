@@ -30,10 +30,11 @@ public final class StatusLine {
     public static String of(HealthReport health, Optional<OperationView> operation, Optional<String> pendingWork) {
         List<String> parts = new ArrayList<>();
         if (operation.isPresent()) {
-            // Omit the health, which is a few seconds old and may predate the stop of etcd.
-            OperationView running = operation.get();
-            parts.add(running.kind().wireName() + " of " + running.memberName() + " " + running.memberId() + ": "
-                    + running.phase().wireName() + ": " + running.message());
+            // Omit the health, which is a few seconds old and may predate the etcd shutdown.
+            OperationView runningOperation = operation.get();
+            parts.add(runningOperation.kind().wireName() + " of " + runningOperation.memberName() + " "
+                    + runningOperation.memberId() + ": "
+                    + runningOperation.phase().wireName() + ": " + runningOperation.message());
         } else {
             pendingWork.ifPresent(parts::add);
             RolloutView rollout = health.rollout();

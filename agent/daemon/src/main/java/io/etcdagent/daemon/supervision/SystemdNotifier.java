@@ -43,13 +43,13 @@ public final class SystemdNotifier {
             Optional<String> socket =
                     Optional.ofNullable(variables.get("NOTIFY_SOCKET")).filter(address -> !address.isEmpty());
             String pidText = Long.toString(pid);
-            boolean watchdogEnabled = socket.isPresent()
-                    && variables.getOrDefault("WATCHDOG_PID", pidText).equals(pidText);
-            return new Environment(
-                    socket,
-                    Optional.ofNullable(variables.get("WATCHDOG_USEC"))
-                            .filter(value -> watchdogEnabled)
-                            .map(microseconds -> Duration.of(Long.parseLong(microseconds), ChronoUnit.MICROS)));
+            String timeoutMicros = variables.get("WATCHDOG_USEC");
+            if (socket.isEmpty()
+                    || timeoutMicros == null
+                    || !variables.getOrDefault("WATCHDOG_PID", pidText).equals(pidText)) {
+                return new Environment(socket, Optional.empty());
+            }
+            return new Environment(socket, Optional.of(Duration.of(Long.parseLong(timeoutMicros), ChronoUnit.MICROS)));
         }
     }
 

@@ -20,8 +20,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reports readiness and status to systemd from a dedicated thread, and sends watchdog keep-alives as long as no thread
- * is stuck. Without them, systemd restarts the agent, which then resumes its work. A stuck agent is worse than a dead
- * one, because it holds on to its socket and state directory and does not restart an etcd that it stopped.
+ * is stuck. When the keep-alives stop, systemd restarts the agent, which then resumes its work. A stuck agent must be
+ * restarted because it holds its socket and state directory, and cannot start an etcd that it has stopped.
  */
 public final class Watchdog implements AutoCloseable {
 
@@ -66,7 +66,7 @@ public final class Watchdog implements AutoCloseable {
      * @param eventLoop the control socket's event loop. The agent is ready once it and a worker have each run a task
      * @param stallTimeout {@link #STALL_TIMEOUT}, except in tests
      * @param otherThreads the other essential threads by name prefix, each with a non-blocking supplier of the time
-     * since its last progress
+     *     since its last progress
      */
     public Watchdog(
             Consumer<String> systemd,
@@ -127,7 +127,7 @@ public final class Watchdog implements AutoCloseable {
         return ready ? pollInterval() : STARTUP_POLL_INTERVAL;
     }
 
-    /** Polls several times per keep-alive interval, which is half of the watchdog timeout. */
+    /** Returns a poll interval well below the keep-alive interval, which is half of the watchdog timeout. */
     private Duration pollInterval() {
         return timeout.map(watchdogTimeout -> watchdogTimeout.dividedBy(8))
                 .filter(interval -> interval.compareTo(POLL_INTERVAL) < 0)
@@ -139,25 +139,25 @@ public final class Watchdog implements AutoCloseable {
      * before the watchdog timeout.
      */
     private void sendKeepAlive(Duration watchdogTimeout) {
-        Map<String, Duration> stuck = new TreeMap<>();
+        Map<String, Duration> stuckThreads = new TreeMap<>();
         monitoredThreads.forEach((namePrefix, timeSinceProgress) -> {
             Duration stalledFor = timeSinceProgress.get();
             if (stalledFor.compareTo(stallTimeout) > 0) {
-                stuck.put(namePrefix, stalledFor);
+                stuckThreads.put(namePrefix, stalledFor);
             }
         });
-        if (stuck.isEmpty()) {
+        if (stuckThreads.isEmpty()) {
             systemd.accept("WATCHDOG=1");
             // The interval recommended by sd_watchdog_enabled(3).
             nextKeepAlive = time.after(watchdogTimeout.dividedBy(2));
         } else if (!reportedStuck) {
-            stuck.forEach((namePrefix, stalledFor) -> log.error(
+            stuckThreads.forEach((namePrefix, stalledFor) -> log.error(
                     "Thread {} has made no progress for {} s. Unless it recovers, systemd will restart the agent. Stack: {}",
                     namePrefix,
                     stalledFor.toSeconds(),
                     formatStackTrace(namePrefix)));
         }
-        reportedStuck = !stuck.isEmpty();
+        reportedStuck = !stuckThreads.isEmpty();
     }
 
     /** Returns the stack traces of all threads with the given name prefix, on one line. */

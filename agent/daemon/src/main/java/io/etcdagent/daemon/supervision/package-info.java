@@ -1,3 +1,5 @@
 /** Reports the agent's readiness, status, liveness and shutdown to systemd. */
-@org.jspecify.annotations.NullMarked
+@NullMarked
 package io.etcdagent.daemon.supervision;
+
+import org.jspecify.annotations.NullMarked;

@@ -8,7 +8,7 @@ import java.util.function.LongSupplier;
  *
  * @param clock a source of nanoseconds, such as {@link System#nanoTime}
  */
-public record Deadline(long atNanos, LongSupplier clock) {
+public record Deadline(long deadlineNanos, LongSupplier clock) {
 
     public static Deadline after(Duration duration, LongSupplier clock) {
         return new Deadline(clock.getAsLong() + duration.toNanos(), clock);
@@ -16,11 +16,11 @@ public record Deadline(long atNanos, LongSupplier clock) {
 
     /** Returns the remaining time, which is negative after the deadline. */
     public Duration remaining() {
-        return Duration.ofNanos(atNanos - clock.getAsLong());
+        return Duration.ofNanos(deadlineNanos - clock.getAsLong());
     }
 
     public boolean isExpired() {
-        return atNanos - clock.getAsLong() <= 0;
+        return deadlineNanos - clock.getAsLong() <= 0;
     }
 
     /** Returns the remaining time, clamped between zero and the limit. */

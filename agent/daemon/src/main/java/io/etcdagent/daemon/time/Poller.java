@@ -6,8 +6,8 @@ import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
- * Repeats a probe until it succeeds or a deadline passes. The probe runs at least once, and once more after the sleep
- * during which the deadline passed. Immutable.
+ * Repeats a probe until it succeeds or a deadline passes. The probe runs at least once, and a final time if the
+ * deadline passes during a sleep. Immutable.
  */
 public final class Poller {
 
@@ -58,7 +58,8 @@ public final class Poller {
     }
 
     /**
-     * Like {@link #poll(Deadline, Probe, Predicate)}, and passes each rejected value to the callback before sleeping.
+     * Like {@link #poll(Deadline, Probe, Predicate)}, but also passes each rejected value to the callback before
+     * sleeping.
      */
     public <T, X extends Exception> T poll(
             Deadline deadline, Probe<T, X> probe, Predicate<? super T> condition, Consumer<? super T> onRetry)

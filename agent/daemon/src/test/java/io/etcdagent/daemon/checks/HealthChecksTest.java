@@ -39,7 +39,7 @@ class HealthChecksTest {
         }
     }
 
-    private static Case of(Check check, NodeFixture node, CheckState state, String text) {
+    private static Case checkCase(Check check, NodeFixture node, CheckState state, String text) {
         return new Case(check, node, state, text);
     }
 
@@ -54,96 +54,100 @@ class HealthChecksTest {
 
     private static Stream<Case> nodeCases() {
         return Stream.of(
-                of(Check.DISK_FREE, node().disk(10_000 * MIB, 900 * MIB), WARNING, "(9%, threshold 10%)"),
-                of(Check.DISK_FREE, node().disk(10_000 * MIB, 1000 * MIB), OK, "(10%, "),
+                checkCase(Check.DISK_FREE, node().disk(10_000 * MIB, 900 * MIB), WARNING, "(9%, threshold 10%)"),
+                checkCase(Check.DISK_FREE, node().disk(10_000 * MIB, 1000 * MIB), OK, "(10%, "),
                 // Less than two WAL segments are free, although the percentage is higher than on the other disk.
-                of(
+                checkCase(
                         Check.DISK_FREE,
                         node().disk(200 * MIB, 127 * MIB).disk(10_000 * MIB, 900 * MIB),
                         CRITICAL,
                         "127.0 MiB of 200.0 MiB"),
-                of(Check.DISK_FREE, node().unreadableDisk(), UNKNOWN, "stale handle"),
-                of(Check.OPEN_FILES, node(), OK, "100 of 874 usable"),
-                of(Check.OPEN_FILES, node().openFiles(720), WARNING, "720 of 874"),
-                of(Check.OPEN_FILES, node().openFiles(870), CRITICAL, "LimitNOFILE=65536"),
-                of(Check.PROGRAM_REPLACED, node(), OK, "matches the one on disk"),
-                of(
+                checkCase(Check.DISK_FREE, node().unreadableDisk(), UNKNOWN, "stale handle"),
+                checkCase(Check.OPEN_FILES, node(), OK, "100 of 874 usable"),
+                checkCase(Check.OPEN_FILES, node().openFiles(720), WARNING, "720 of 874"),
+                checkCase(Check.OPEN_FILES, node().openFiles(870), CRITICAL, "LimitNOFILE=65536"),
+                checkCase(Check.PROGRAM_REPLACED, node(), OK, "matches the one on disk"),
+                checkCase(
                         Check.PROGRAM_REPLACED,
                         node().executable("/usr/bin/etcd (deleted)"),
                         WARNING,
                         "/usr/bin/etcd was replaced after etcd started"),
-                of(
+                checkCase(
                         Check.QUOTA_USE,
                         node().dbSize(1, 1700 * MIB, 1600 * MIB),
                         WARNING,
                         "1.7 GiB of a 2.0 GiB quota (83%, threshold 80%)"),
-                of(
+                checkCase(
                         Check.QUOTA_USE,
                         node().dbSize(1, 1950 * MIB, 1600 * MIB),
                         CRITICAL,
                         "etcd-agentctl defragment --cluster"),
                 // Only a remote member's database is nearly full.
-                of(Check.QUOTA_USE, node().dbSize(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
-                of(Check.QUOTA_USE, node().quota(-1), OK, "This member has no quota."),
-                of(Check.QUOTA_USE, node().withoutMetrics(), UNKNOWN, "timed out"));
+                checkCase(Check.QUOTA_USE, node().dbSize(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
+                checkCase(Check.QUOTA_USE, node().quota(-1), OK, "This member has no quota."),
+                checkCase(Check.QUOTA_USE, node().withoutMetrics(), UNKNOWN, "timed out"));
     }
 
     private static Stream<Case> etcdMetricsCases() {
         return Stream.of(
-                of(
+                checkCase(
                         Check.FSYNC_LATENCY,
                         node().fsyncs(900, 100),
                         WARNING,
                         "WAL fsync p99 is 243.2 ms (threshold 10 ms)."),
-                of(Check.FSYNC_LATENCY, node().commits(900, 100), OK, "p99 is 2 ms"),
-                of(Check.FSYNC_LATENCY, node().fsyncs(98, 1), UNKNOWN, "too few samples (99 in the last 5 min)"),
-                of(Check.FSYNC_LATENCY, node().fsyncs(0, 0), OK, "No writes"),
-                of(Check.FSYNC_LATENCY, node().withoutMetrics(), UNKNOWN, "timed out"),
-                of(Check.FSYNC_LATENCY, node().justStarted(), UNKNOWN, "second scrape"),
-                of(Check.COMMIT_LATENCY, node().commits(900, 100), WARNING, "iostat"),
-                of(Check.COMMIT_LATENCY, node().fsyncs(900, 100), OK, "p99 is 2 ms"),
-                of(Check.LEADER_CHANGES, node().leaderChanges(5, 8), OK, "3 leader changes"),
-                of(Check.LEADER_CHANGES, node().leaderChanges(5, 9), WARNING, "4 leader changes in the last 60 min"),
+                checkCase(Check.FSYNC_LATENCY, node().commits(900, 100), OK, "p99 is 2 ms"),
+                checkCase(Check.FSYNC_LATENCY, node().fsyncs(98, 1), UNKNOWN, "too few samples (99 in the last 5 min)"),
+                checkCase(Check.FSYNC_LATENCY, node().fsyncs(0, 0), OK, "No writes"),
+                checkCase(Check.FSYNC_LATENCY, node().withoutMetrics(), UNKNOWN, "timed out"),
+                checkCase(Check.FSYNC_LATENCY, node().withSingleScrape(), UNKNOWN, "second scrape"),
+                checkCase(Check.COMMIT_LATENCY, node().commits(900, 100), WARNING, "iostat"),
+                checkCase(Check.COMMIT_LATENCY, node().fsyncs(900, 100), OK, "p99 is 2 ms"),
+                checkCase(Check.LEADER_CHANGES, node().leaderChanges(5, 8), OK, "3 leader changes"),
+                checkCase(
+                        Check.LEADER_CHANGES,
+                        node().leaderChanges(5, 9),
+                        WARNING,
+                        "4 leader changes in the last 60 min"),
                 // The first election is not a leader change.
-                of(Check.LEADER_CHANGES, node().leaderChanges(0, 4), OK, "3 leader changes"));
+                checkCase(Check.LEADER_CHANGES, node().leaderChanges(0, 4), OK, "3 leader changes"));
     }
 
-    private static Case expiry(NodeFixture node, CheckState state, String text) {
-        return of(Check.CERTIFICATE_EXPIRY, node, state, text);
+    private static Case expiryCase(NodeFixture node, CheckState state, String text) {
+        return checkCase(Check.CERTIFICATE_EXPIRY, node, state, text);
     }
 
     private static Stream<Case> certificateCases() {
         return Stream.of(
-                expiry(node(), OK, "No certificate"),
-                expiry(
+                expiryCase(node(), OK, "No certificate"),
+                expiryCase(
                         node().certificate("peer.pem", ofDays(6)).certificate("client.pem", ofDays(900)),
                         WARNING,
                         "/pki/peer.pem expires at 2026-11-29T06:00:00Z"),
-                expiry(node().certificate("peer.pem", ofHours(23)), CRITICAL, "Renew the certificate"),
-                expiry(node().certificate("peer.pem", ofDays(-1)), CRITICAL, "/pki/peer.pem expired at"),
-                expiry(
-                        node().authorities("ca.pem", ofDays(900), ofDays(30)),
+                expiryCase(node().certificate("peer.pem", ofHours(23)), CRITICAL, "Renew the certificate"),
+                expiryCase(node().certificate("peer.pem", ofDays(-1)), CRITICAL, "/pki/peer.pem expired at"),
+                expiryCase(
+                        node().caBundle("ca.pem", ofDays(900), ofDays(30)),
                         OK,
                         "Earliest expiry of 2 certificates: /pki/ca.pem (CN=1) expires at"),
                 // An expired CA alongside a valid one.
-                expiry(
-                        node().authorities("ca.pem", ofDays(-3), ofDays(900)),
+                expiryCase(
+                        node().caBundle("ca.pem", ofDays(-3), ofDays(900)),
                         WARNING,
                         "/pki/ca.pem (CN=0) expired at 2026-11-20T06:00:00Z."),
                 // The last CA expires within a day.
-                expiry(
-                        node().authorities("ca.pem", ofDays(-3), ofHours(23)),
+                expiryCase(
+                        node().caBundle("ca.pem", ofDays(-3), ofHours(23)),
                         CRITICAL,
                         "/pki/ca.pem (CN=0) expired at 2026-11-20T06:00:00Z. /pki/ca.pem (CN=1) expires"),
-                expiry(
+                expiryCase(
                         node().certificate("peer.pem", ofDays(90), ofDays(-1)),
                         WARNING,
                         "/pki/peer.pem (CN=1) expired at"),
-                expiry(
+                expiryCase(
                         node().certificate("peer.pem", ofDays(-1), ofDays(90)),
                         CRITICAL,
                         "/pki/peer.pem (CN=0) expired at"),
-                expiry(
+                expiryCase(
                         node().certificate("client.pem", ofDays(8)).unreadableCertificate("peer.pem"),
                         UNKNOWN,
                         "/pki/peer.pem does not exist"));
@@ -151,19 +155,23 @@ class HealthChecksTest {
 
     private static Stream<Case> clusterCases() {
         return Stream.of(
-                of(
+                checkCase(
                         Check.FRAGMENTATION,
                         node().dbSize(2, 400 * MIB, 100 * MIB),
                         WARNING,
                         "75% on m2 (8000000000000002): 300.0 MiB of 400.0 MiB"),
-                of(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
-                of(Check.FRAGMENTATION, node().dbSize(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
+                checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
+                checkCase(Check.FRAGMENTATION, node().dbSize(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
                 // etcd 3.3 reports a size in use of 0.
-                of(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 0), OK, "No member reports"),
-                of(Check.RAFT_LAG, node().applied(2, 5000, 4000), OK, "1000 entries"),
-                of(Check.RAFT_LAG, node().applied(2, 5000, 3999), WARNING, "1001 entries, on m2 (8000000000000002)"),
+                checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 0), OK, "No member reports"),
+                checkCase(Check.RAFT_LAG, node().applied(2, 5000, 4000), OK, "1000 entries"),
+                checkCase(
+                        Check.RAFT_LAG,
+                        node().applied(2, 5000, 3999),
+                        WARNING,
+                        "1001 entries, on m2 (8000000000000002)"),
                 // Learners are excluded.
-                of(Check.RAFT_LAG, node().learner(4).applied(4, 5000, 10), OK, "0 entries"));
+                checkCase(Check.RAFT_LAG, node().learner(4).applied(4, 5000, 10), OK, "0 entries"));
     }
 
     @ParameterizedTest

@@ -37,29 +37,29 @@ final class NodeFixture {
     private Optional<String> failure = Optional.empty();
     private Duration age = Duration.ofSeconds(10);
     private boolean measured = true;
-    private boolean readOnce;
+    private boolean singleScrape;
 
     NodeFixture() {
-        for (int number = 1; number <= 3; number++) {
-            dbSize(number, 20 * MIB, 15 * MIB);
+        for (int memberNumber = 1; memberNumber <= 3; memberNumber++) {
+            dbSize(memberNumber, 20 * MIB, 15 * MIB);
         }
         disk(1000 * MIB, 500 * MIB);
     }
 
     /** Sets a member's database size and size in use. */
-    NodeFixture dbSize(int number, long size, long inUse) {
-        cluster.dbSize(number, size, inUse);
+    NodeFixture dbSize(int memberNumber, long size, long inUse) {
+        cluster.dbSize(memberNumber, size, inUse);
         return this;
     }
 
-    NodeFixture learner(int number) {
-        cluster.learner(number);
+    NodeFixture learner(int memberNumber) {
+        cluster.learner(memberNumber);
         return this;
     }
 
     /** Sets the commit index of all members, and the applied index of one. */
-    NodeFixture applied(int number, long committed, long applied) {
-        cluster.committed(committed).applied(number, applied);
+    NodeFixture applied(int memberNumber, long committed, long applied) {
+        cluster.committed(committed).applied(memberNumber, applied);
         return this;
     }
 
@@ -78,15 +78,15 @@ final class NodeFixture {
         return file(name, false, validities);
     }
 
-    NodeFixture authorities(String name, Duration... validities) {
+    NodeFixture caBundle(String name, Duration... validities) {
         return file(name, true, validities);
     }
 
-    private NodeFixture file(String name, boolean authorities, Duration... validities) {
+    private NodeFixture file(String name, boolean isCa, Duration... validities) {
         List<CertificateInfo> infos = new ArrayList<>();
         for (Duration validity : validities) {
             infos.add(new CertificateInfo(
-                    "CN=" + infos.size(), authorities, Instant.EPOCH, NOW.plus(validity), List.of(), true, true));
+                    "CN=" + infos.size(), isCa, Instant.EPOCH, NOW.plus(validity), List.of(), true, true));
         }
         certificates.add(new CertificateFile(Path.of("/pki", name), infos, Optional.empty()));
         return this;
@@ -123,8 +123,8 @@ final class NodeFixture {
         return this;
     }
 
-    NodeFixture justStarted() {
-        readOnce = true;
+    NodeFixture withSingleScrape() {
+        singleScrape = true;
         return this;
     }
 
@@ -174,7 +174,7 @@ final class NodeFixture {
     private NodeMeasurements node() {
         Duration hour = Duration.ofHours(1);
         metrics.clear();
-        if (!readOnce) {
+        if (!singleScrape) {
             metrics.add(metrics(Duration.ZERO, histogram(0, 7), histogram(0, 7), leaderChangesBefore));
             metrics.add(metrics(hour.minusMinutes(5), histogram(0, 0), histogram(0, 0), leaderChangesNow));
         }

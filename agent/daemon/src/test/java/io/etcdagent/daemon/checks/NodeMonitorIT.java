@@ -104,7 +104,7 @@ class NodeMonitorIT {
     @Test
     void measure_certificateBundle_readsAllCertificates() throws Exception {
         TestCertificates oldCa = TestCertificates.create(directory.resolve("old"));
-        TestCertificates newCa = TestCertificates.create(directory.resolve("next"));
+        TestCertificates newCa = TestCertificates.create(directory.resolve("new"));
         Path bundle = Files.write(directory.resolve("bundle.pem"), Files.readAllBytes(oldCa.ca()));
         Files.write(bundle, Files.readAllBytes(newCa.ca()), StandardOpenOption.APPEND);
         Path leaf = oldCa.issue("leaf", List.of("DNS:leaf")).certificate();

@@ -39,8 +39,8 @@ final class AgentRegistryIT {
     private final CountDownLatch released = new CountDownLatch(1);
     private volatile String memberId = "1";
 
-    AgentRegistryIT(LocalCluster shared) {
-        fixture = new CoordinationFixture(shared, "/agent-registry");
+    AgentRegistryIT(LocalCluster sharedCluster) {
+        fixture = new CoordinationFixture(sharedCluster, "/agent-registry");
     }
 
     @AfterEach
@@ -50,8 +50,8 @@ final class AgentRegistryIT {
     }
 
     @Test
-    void start_registersFollowsMemberChangesAndRestoresDeletedEntry() throws Exception {
-        AgentRegistry registry = registry(fixture.etcd(), quickTime(() -> System.nanoTime() + clockOffset.get()));
+    void start_memberChangedOrEntryDeleted_registersAgain() throws Exception {
+        AgentRegistry registry = registry(fixture.etcd(), acceleratedTime(() -> System.nanoTime() + clockOffset.get()));
         registry.start();
         awaitRegistered(registry, "1");
 
@@ -84,7 +84,7 @@ final class AgentRegistryIT {
     @Test
     void timeSinceProgress_stuckThread_growsUntilThreadResumes() throws Exception {
         EtcdFailover blockingEtcd = new EtcdFailover(this::blockThenFail, Duration.ofSeconds(2), clockOffset::get);
-        try (AgentRegistry registry = registry(blockingEtcd, quickTime(clockOffset::get))) {
+        try (AgentRegistry registry = registry(blockingEtcd, acceleratedTime(clockOffset::get))) {
             registry.start();
             assertTrue(blocked.await(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
             clockOffset.addAndGet(MINUTE.toNanos());
@@ -95,8 +95,8 @@ final class AgentRegistryIT {
         }
     }
 
-    private static Time quickTime(LongSupplier nanos) {
-        return new AcceleratedTime(nanos, pause -> {});
+    private static Time acceleratedTime(LongSupplier nanos) {
+        return new AcceleratedTime(nanos, delay -> {});
     }
 
     private AgentRegistry registry(EtcdFailover etcd, Time time) {

@@ -19,17 +19,17 @@ final class CoordinationFixture implements AutoCloseable {
 
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(30);
 
-    private final LocalCluster members;
+    private final LocalCluster cluster;
     private final TestConnections connections = TestConnections.plain();
     private final Keys keys;
 
-    CoordinationFixture(LocalCluster members, String prefix) {
-        this.members = members;
+    CoordinationFixture(LocalCluster cluster, String prefix) {
+        this.cluster = cluster;
         this.keys = new Keys(prefix);
     }
 
-    LocalCluster members() {
-        return members;
+    LocalCluster cluster() {
+        return cluster;
     }
 
     Keys keys() {
@@ -37,7 +37,7 @@ final class CoordinationFixture implements AutoCloseable {
     }
 
     EtcdFailover etcd() {
-        return etcd(members.endpoints());
+        return etcd(cluster.endpoints());
     }
 
     EtcdFailover etcd(List<URI> endpoints) {
@@ -49,7 +49,7 @@ final class CoordinationFixture implements AutoCloseable {
 
     /** Returns a lock whose waiting claims poll without delay. */
     RestartLock lock(Duration leaseTtl) {
-        return lock(leaseTtl, new AcceleratedTime(System::nanoTime, pause -> {}));
+        return lock(leaseTtl, new AcceleratedTime(System::nanoTime, delay -> {}));
     }
 
     RestartLock lock(Duration leaseTtl, Time time) {

@@ -30,8 +30,8 @@ final class DisruptionRecordIT {
     /** The claim that holds the lock. */
     private RestartLock.Claim claim;
 
-    DisruptionRecordIT(LocalCluster shared) throws Exception {
-        fixture = new CoordinationFixture(shared, "/disruption-record");
+    DisruptionRecordIT(LocalCluster sharedCluster) throws Exception {
+        fixture = new CoordinationFixture(sharedCluster, "/disruption-record");
         record = fixture.record();
         fixture.etcd()
                 .commit(Transaction.begin().delete(fixture.keys().disruption()), CoordinationFixture.CALL_TIMEOUT);
@@ -114,11 +114,11 @@ final class DisruptionRecordIT {
 
     @Test
     void advanceAndClear_staleToken_changeNothing() throws Exception {
-        DisruptionRecord.StoredDisruption old = record.create(claim.lockKey(), disruption("op-1"));
-        record.clear(old.token());
+        DisruptionRecord.StoredDisruption staleRecord = record.create(claim.lockKey(), disruption("op-1"));
+        record.clear(staleRecord.token());
         DisruptionRecord.StoredDisruption current = record.create(claim.lockKey(), disruption("op-2"));
-        assertThrows(CoordinationException.class, () -> record.advance(old, Phase.STOP));
-        record.clear(old.token());
+        assertThrows(CoordinationException.class, () -> record.advance(staleRecord, Phase.STOP));
+        record.clear(staleRecord.token());
         assertEquals(current, record.read().orElseThrow());
     }
 
@@ -150,13 +150,13 @@ final class DisruptionRecordIT {
 
     @Test
     void takeOver_recordRemovedOrRecreated_throws() throws Exception {
-        DisruptionRecord.StoredDisruption old = record.create(claim.lockKey(), disruption("op-1"));
-        record.clear(old.token());
-        assertThrows(CoordinationException.class, () -> record.takeOver(old, disruption("op-2")));
+        DisruptionRecord.StoredDisruption staleRecord = record.create(claim.lockKey(), disruption("op-1"));
+        record.clear(staleRecord.token());
+        assertThrows(CoordinationException.class, () -> record.takeOver(staleRecord, disruption("op-2")));
         assertEquals(Optional.empty(), record.read());
 
         DisruptionRecord.StoredDisruption recreated = record.create(claim.lockKey(), disruption("op-3"));
-        assertThrows(CoordinationException.class, () -> record.takeOver(old, disruption("op-2")));
+        assertThrows(CoordinationException.class, () -> record.takeOver(staleRecord, disruption("op-2")));
         assertEquals(recreated, record.read().orElseThrow());
     }
 

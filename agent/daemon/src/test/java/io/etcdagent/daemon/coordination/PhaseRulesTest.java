@@ -16,9 +16,12 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** Checks every rule for every kind and phase. A new phase needs a row in the table. */
 class PhaseRulesTest {
 
-    private static final Set<OperationKind> ONLINE = EnumSet.of(OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM);
-    private static final Set<OperationKind> LASTING = EnumSet.of(OperationKind.STOP, OperationKind.REBOOT_LOCK);
-    private static final Set<OperationKind> REPLACING = EnumSet.of(OperationKind.RECOVER, OperationKind.REBUILD);
+    private static final Set<OperationKind> ONLINE_KINDS =
+            EnumSet.of(OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM);
+    private static final Set<OperationKind> EXPLICIT_START_KINDS =
+            EnumSet.of(OperationKind.STOP, OperationKind.REBOOT_LOCK);
+    private static final Set<OperationKind> REPLACEMENT_KINDS =
+            EnumSet.of(OperationKind.RECOVER, OperationKind.REBUILD);
 
     /** The columns are maintenance, timer, stop, after stop, explicit start, committed replacement and start. */
     private static final String TABLE = """
@@ -63,7 +66,7 @@ class PhaseRulesTest {
     @ParameterizedTest
     @EnumSource(OperationKind.class)
     void rules_matchTable(OperationKind kind) {
-        boolean online = ONLINE.contains(kind);
+        boolean online = ONLINE_KINDS.contains(kind);
         for (Row row : ROWS) {
             Phase phase = row.phase();
             List<Boolean> columns = row.columns();
@@ -72,9 +75,14 @@ class PhaseRulesTest {
             assertEquals(columns.get(1), PhaseRules.mayHaveArmedTimer(phase), name);
             assertEquals(!online && columns.get(2), PhaseRules.mayHaveStoppedEtcd(kind, phase), name);
             assertEquals(columns.get(3), PhaseRules.isAfterStop(phase), name);
-            assertEquals(LASTING.contains(kind) && columns.get(4), PhaseRules.needsExplicitStart(kind, phase), name);
             assertEquals(
-                    REPLACING.contains(kind) && columns.get(5), PhaseRules.isCommittedReplacement(kind, phase), name);
+                    EXPLICIT_START_KINDS.contains(kind) && columns.get(4),
+                    PhaseRules.needsExplicitStart(kind, phase),
+                    name);
+            assertEquals(
+                    REPLACEMENT_KINDS.contains(kind) && columns.get(5),
+                    PhaseRules.isCommittedReplacement(kind, phase),
+                    name);
             assertEquals(!online && columns.get(6), PhaseRules.hasReachedStart(kind, phase), name);
         }
     }

@@ -43,8 +43,8 @@ final class RestartLockIT {
     private final ExecutorService executor = Executors.newCachedThreadPool();
     private final CoordinationFixture fixture;
 
-    RestartLockIT(LocalCluster shared) {
-        fixture = new CoordinationFixture(shared, "/restart-lock");
+    RestartLockIT(LocalCluster sharedCluster) {
+        fixture = new CoordinationFixture(sharedCluster, "/restart-lock");
     }
 
     @AfterEach
@@ -103,7 +103,7 @@ final class RestartLockIT {
     void remainingValidity_isTtlMinusMarginSinceLastKeepAlive() throws Exception {
         AtomicLong now = new AtomicLong();
         Duration validity = SHORT_TTL.multipliedBy(9).dividedBy(10);
-        try (RestartLock.Claim claim = fixture.lock(SHORT_TTL, new AcceleratedTime(now::get, pause -> {}))
+        try (RestartLock.Claim claim = fixture.lock(SHORT_TTL, new AcceleratedTime(now::get, delay -> {}))
                 .join(CoordinationFixture.claimant("holder"))) {
             assertEquals(validity, claim.remainingValidity());
             Duration elapsed = Duration.ofSeconds(5);
@@ -121,7 +121,7 @@ final class RestartLockIT {
     @Test
     void remainingValidity_partitionedHolder_endsBeforeLeaseExpires() throws Exception {
         // Connect the holder to a single follower, which is then paused.
-        EtcdProcess follower = fixture.members().followers().get(0);
+        EtcdProcess follower = fixture.cluster().followers().get(0);
         RestartLock partitioned = new RestartLock(
                 fixture.etcd(List.of(follower.clientUrl())),
                 fixture.keys(),
@@ -133,28 +133,18 @@ final class RestartLockIT {
         follower.pause();
         try {
             RestartLock observer = new RestartLock(
-                    fixture.etcd(fixture.members().endpoints().stream()
+                    fixture.etcd(fixture.cluster().endpoints().stream()
                             .filter(url -> !url.equals(follower.clientUrl()))
                             .toList()),
                     fixture.keys(),
                     new SystemTime(),
                     LONG_TTL,
                     CoordinationFixture.CALL_TIMEOUT);
-            boolean validAfterExpiry = Await.until(
-                    "the lease expires",
-                    LONG_TTL,
-                    () -> {
-                        // Read the queue first: a lock that was valid before the read may legitimately expire during
-                        // it.
-                        boolean expired = !observer.queue().contains(claim.lockKey());
-                        boolean valid = claim.remainingValidity().compareTo(Duration.ZERO) > 0;
-                        return new boolean[] {expired, expired && valid};
-                    },
-                    flags -> flags[0])[1];
-            assertFalse(validAfterExpiry);
+            Await.until("the lease expires", LONG_TTL, observer::queue, queue -> !queue.contains(claim.lockKey()));
+            assertTrue(claim.isLost(), "the holder still relies on an expired lease");
         } finally {
             follower.resume();
-            fixture.members().awaitHealthy(TIMEOUT);
+            fixture.cluster().awaitHealthy(TIMEOUT);
         }
         claim.close();
     }
@@ -180,8 +170,8 @@ final class RestartLockIT {
     @Test
     void await_etcdctlHoldsLock_blocksUntilReleased() throws Exception {
         RestartLock lock = fixture.lock(LONG_TTL);
-        Process operator = startEtcdctlLock();
-        RestartLock.Claim agent;
+        Process etcdctl = startEtcdctlLock();
+        RestartLock.Claim agentClaim;
         try {
             RestartLock.LockQueue lockQueue = Await.until(
                     "etcdctl holds the lock",
@@ -189,25 +179,25 @@ final class RestartLockIT {
                     lock::queue,
                     queue -> queue.holder().isPresent());
             assertTrue(lock.describe(lockQueue.holder().orElseThrow()).contains("etcdctl lock"));
-            agent = lock.join(CoordinationFixture.claimant("agent"));
+            agentClaim = lock.join(CoordinationFixture.claimant("agent"));
             RecordingWaitHandler handler = new RecordingWaitHandler();
-            CompletableFuture<Boolean> acquired = acquireAsync(agent, handler);
+            CompletableFuture<Boolean> acquired = acquireAsync(agentClaim, handler);
             Await.until("the agent waits", TIMEOUT, () -> !handler.predecessors.isEmpty());
             assertFalse(acquired.isDone());
-            operator.destroy();
+            etcdctl.destroy();
             assertTrue(acquired.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
         } finally {
-            operator.destroyForcibly().waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+            etcdctl.destroyForcibly().waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
-        agent.close();
+        agentClaim.close();
     }
 
     @Test
     void etcdctlLock_agentHoldsLock_blocksUntilReleased() throws Exception {
         RestartLock lock = fixture.lock(LONG_TTL);
-        RestartLock.Claim agent = lock.join(CoordinationFixture.claimant("agent"));
-        assertTrue(acquire(agent, new RecordingWaitHandler()));
-        Process operator = startEtcdctlLock();
+        RestartLock.Claim agentClaim = lock.join(CoordinationFixture.claimant("agent"));
+        assertTrue(acquire(agentClaim, new RecordingWaitHandler()));
+        Process etcdctl = startEtcdctlLock();
         try {
             Await.until(
                     "etcdctl joins the queue",
@@ -219,22 +209,22 @@ final class RestartLockIT {
                     lock.claimant(lock.queue().holder().orElseThrow())
                             .orElseThrow()
                             .operation());
-            agent.close();
+            agentClaim.close();
             Await.until(
                     "etcdctl holds the lock",
                     TIMEOUT,
                     lock::queue,
                     queue -> queue.waiters().isEmpty() && queue.holder().isPresent());
         } finally {
-            operator.destroy();
-            operator.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+            etcdctl.destroy();
+            etcdctl.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
     }
 
     private Process startEtcdctlLock() throws IOException {
         ProcessBuilder builder = new ProcessBuilder(
                 EtcdBinaries.etcdctl().toString(),
-                "--endpoints=" + fixture.members().endpoints().get(0),
+                "--endpoints=" + fixture.cluster().endpoints().get(0),
                 "lock",
                 fixture.keys().restartLockName());
         builder.environment().put("ETCDCTL_API", "3");
@@ -263,7 +253,7 @@ final class RestartLockIT {
         private volatile boolean canceled;
 
         @Override
-        public void onWaitingFor(KeyValue predecessor, int ahead) {
+        public void onWaitingFor(KeyValue predecessor, int keysAhead) {
             predecessors.add(predecessor.key());
         }
 

@@ -51,8 +51,8 @@ final class SharedStateIT {
     private SharedState state;
 
     @BeforeEach
-    void connect(LocalCluster shared) throws Exception {
-        fixture = new CoordinationFixture(shared, "/shared-state");
+    void connect(LocalCluster sharedCluster) throws Exception {
+        fixture = new CoordinationFixture(sharedCluster, "/shared-state");
         fixture.etcd()
                 .commit(Transaction.begin().delete(fixture.keys().disruption()), CoordinationFixture.CALL_TIMEOUT);
         fixture.etcd().members().forEach(member -> reachableMembers.add(recordWatches(member)));
@@ -121,7 +121,7 @@ final class SharedStateIT {
     void get_cachesUntilChangeOrExpiry() throws Exception {
         put("one");
         state.start();
-        Await.until("the value is cached", TIMEOUT, this::readWithoutEtcd, "one"::equals);
+        Await.until("the value is cached", TIMEOUT, this::readFromCache, "one"::equals);
         List<EtcdConnection> members = List.copyOf(reachableMembers);
         reachableMembers.clear();
 
@@ -133,7 +133,7 @@ final class SharedStateIT {
         put("two");
         Await.until("the entry is invalidated", TIMEOUT, this::read, UNREACHABLE::equals);
         reachableMembers.addAll(members);
-        Await.until("the new value is cached", TIMEOUT, this::readWithoutEtcd, "two"::equals);
+        Await.until("the new value is cached", TIMEOUT, this::readFromCache, "two"::equals);
 
         reachableMembers.clear();
         clockOffset.set(Duration.ofMinutes(2).toNanos());
@@ -145,14 +145,14 @@ final class SharedStateIT {
     void watch_ends_reconnectsToAnotherMemberAndReloads() throws Exception {
         put("one");
         state.start();
-        Await.until("the value is cached", TIMEOUT, this::readWithoutEtcd, "one"::equals);
+        Await.until("the value is cached", TIMEOUT, this::readFromCache, "one"::equals);
         RecordedWatch first = watches.get(0);
 
         first.listener().onError(new EtcdException(EtcdException.Kind.UNREACHABLE, "injected failure"));
 
         Await.until("a new watch is started", TIMEOUT, () -> watches.size() > 1);
         assertNotEquals(first.member(), watches.get(1).member());
-        Await.until("the value is cached again", TIMEOUT, this::readWithoutEtcd, "one"::equals);
+        Await.until("the value is cached again", TIMEOUT, this::readFromCache, "one"::equals);
     }
 
     /** Otherwise, with a wrong password, every agent would trigger several password checks per second. */
@@ -234,7 +234,7 @@ final class SharedStateIT {
      * Reads the value twice, the second time with all members unreachable. The first read populates the cache only if
      * the watch is established.
      */
-    private String readWithoutEtcd() {
+    private String readFromCache() {
         read();
         List<EtcdConnection> members = List.copyOf(reachableMembers);
         reachableMembers.clear();

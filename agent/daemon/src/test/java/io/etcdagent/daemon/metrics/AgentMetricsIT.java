@@ -64,8 +64,8 @@ class AgentMetricsIT {
         page.put("etcd_agent_rollout_unsupported", false);
         AgentMetrics.writeHealth(page, observation(), report());
         MemberList members = observation().cluster().members().orElseThrow();
-        AgentMetrics.writeHighWaterMarks(page, members, Map.of(ClusterFixture.id(1), new Mark(3, 100, "then")));
-        AgentMetrics.writeMeasurements(page, measurements(List.of(etcd(OptionalDouble.of(0))), 4096));
+        AgentMetrics.writeHighWaterMarks(page, members, Map.of(ClusterFixture.id(1), new Mark(3, 100, Samples.TIME)));
+        AgentMetrics.writeMeasurements(page, measurements(List.of(etcdMetrics(OptionalDouble.of(0))), 4096));
         AgentMetrics.writeDisruption(page, disruption("2026-11-01T00:00:10Z"));
         AgentMetrics.writeOperations(page, Optional.of(OperationKind.RESTART), new PendingWork.None());
         AgentMetrics.writeRollout(page, Samples.rollout("r", RolloutState.PAUSED, 1, RolloutMemberState.FAILED));
@@ -128,7 +128,7 @@ class AgentMetricsIT {
 
     @Test
     void writeMeasurements_reportsEtcdMetrics() {
-        AgentMetrics.writeMeasurements(page, measurements(List.of(etcd(OptionalDouble.empty())), 4096));
+        AgentMetrics.writeMeasurements(page, measurements(List.of(etcdMetrics(OptionalDouble.empty())), 4096));
         Exposition exposition = parsePage();
 
         assertEquals(1, exposition.value("etcd_agent_etcd_metrics_up"));
@@ -161,10 +161,10 @@ class AgentMetricsIT {
     }
 
     @Test
-    void unsigned_negativeLong_returnsPositiveValue() {
-        assertEquals(0x1p63, AgentMetrics.unsigned(Long.MIN_VALUE));
-        assertEquals(7, AgentMetrics.unsigned(7));
-        assertTrue(AgentMetrics.unsigned(-1) > 1.8e19);
+    void unsignedToDouble_negativeLong_returnsPositiveValue() {
+        assertEquals(0x1p63, AgentMetrics.unsignedToDouble(Long.MIN_VALUE));
+        assertEquals(7, AgentMetrics.unsignedToDouble(7));
+        assertTrue(AgentMetrics.unsignedToDouble(-1) > 1.8e19);
     }
 
     private Exposition parsePage() {
@@ -209,7 +209,7 @@ class AgentMetricsIT {
                 1, "now", 10, Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, ""));
     }
 
-    private static EtcdMetrics etcd(OptionalDouble proposalsFailed) {
+    private static EtcdMetrics etcdMetrics(OptionalDouble proposalsFailed) {
         return new EtcdMetrics(
                 0,
                 HISTOGRAM,
@@ -221,11 +221,11 @@ class AgentMetricsIT {
                 proposalsFailed);
     }
 
-    private static NodeMeasurements measurements(List<EtcdMetrics> etcd, long quota) {
+    private static NodeMeasurements measurements(List<EtcdMetrics> etcdMetrics, long quota) {
         CertificateInfo certificate = new CertificateInfo(
                 "CN=client", false, Instant.EPOCH, Instant.ofEpochSecond(1_800_000_000), List.of(), true, true);
         return new NodeMeasurements(
-                etcd,
+                etcdMetrics,
                 Optional.empty(),
                 OptionalLong.of(quota),
                 List.of(
@@ -233,7 +233,7 @@ class AgentMetricsIT {
                         new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle"))),
                 List.of(
                         new CertificateFile(Path.of("/pki/client.pem"), List.of(certificate), Optional.empty()),
-                        new CertificateFile(Path.of("/pki/lost.pem"), List.of(), Optional.of("no such file"))),
+                        new CertificateFile(Path.of("/pki/missing.pem"), List.of(), Optional.of("no such file"))),
                 Optional.empty(),
                 0);
     }

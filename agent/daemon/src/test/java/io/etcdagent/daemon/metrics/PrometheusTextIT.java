@@ -30,7 +30,7 @@ class PrometheusTextIT {
                 "two\nlines",
                 "a\"} 1\netcd_agent_build_info{version=\"forged",
                 "braces {} = , #",
-                "Ümläut \uD83D\uDE00",
+                "café \uD83D\uDE00",
                 "tab\tand return\r");
         names.forEach(name -> page.put(LEADER, true, name, "1f"));
         assertEquals("", Promtool.checkMetrics(page.text()));
@@ -59,7 +59,8 @@ class PrometheusTextIT {
 
     @Test
     void put_tooManySeries_dropsExcess() {
-        IntStream.range(0, 10 * PrometheusText.MAX_SERIES).forEach(i -> page.put(LEADER, true, "a member", "" + i));
+        IntStream.range(0, 10 * PrometheusText.MAX_SERIES)
+                .forEach(i -> page.put(LEADER, true, "m1", Integer.toString(i)));
 
         assertEquals(
                 PrometheusText.MAX_SERIES,
@@ -68,7 +69,7 @@ class PrometheusTextIT {
 
     @Test
     void put_undeclaredMetricOrLabels_throws() {
-        assertThrows(IllegalArgumentException.class, () -> page.put(LEADER, true, "a member"));
+        assertThrows(IllegalArgumentException.class, () -> page.put(LEADER, true, "m1"));
         assertThrows(IllegalArgumentException.class, () -> page.put("etcd_agent_members", 1));
     }
 

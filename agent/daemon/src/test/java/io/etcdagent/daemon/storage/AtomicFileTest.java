@@ -27,9 +27,9 @@ class AtomicFileTest {
     @Test
     void read_returnsLastWrite() throws IOException {
         file().write("first");
-        file().write("zwölf\n");
+        file().write("café\n");
 
-        assertEquals(Optional.of("zwölf\n"), file().read());
+        assertEquals(Optional.of("café\n"), file().read());
         assertEquals(List.of(path()), entries());
     }
 

@@ -101,7 +101,7 @@ class DataDirectoryTest {
                 files());
     }
 
-    /** This is the case if a volume is mounted there, or if the sandbox makes the directory writable. */
+    /** The data directory is a mount point if it is a separate volume, or if the sandbox makes it writable. */
     @Test
     void moveAside_dataDirectoryIsMountPointOrSymlink_succeeds() throws Exception {
         Path disk = root.resolve("disk");
@@ -135,7 +135,7 @@ class DataDirectoryTest {
         assertEquals(List.of(new Rename(member(), movedPath(member()))), createPlan(Optional.of(wal)));
     }
 
-    /** Moving the WAL into a subdirectory is not an option, because etcd would delete it there. */
+    /** The WAL cannot be moved into a subdirectory instead, because etcd would delete that subdirectory. */
     @Test
     void plan_walIsMountPoint_throwsAndMovesNothing() throws Exception {
         wal = root.resolve("my log/wal");
@@ -177,22 +177,22 @@ class DataDirectoryTest {
                 "certificate",
                 "log/wal" + SUFFIX + "/0-0.wal",
                 "log");
-        for (int done = 0; done <= plan.size(); done++) {
-            for (Rename rename : plan.subList(0, done)) {
+        for (int completedRenames = 0; completedRenames <= plan.size(); completedRenames++) {
+            for (Rename rename : plan.subList(0, completedRenames)) {
                 Files.move(rename.from(), rename.to());
             }
-            assertEquals(plan, createPlan(Optional.of(wal)), "after " + done + " renames");
+            assertEquals(plan, createPlan(Optional.of(wal)), "after " + completedRenames + " renames");
 
             directory(Optional.of(wal)).moveAside(plan);
 
-            assertEquals(expected, files(), "after " + done + " renames");
+            assertEquals(expected, files(), "after " + completedRenames + " renames");
             for (Rename rename : plan) {
                 Files.move(rename.to(), rename.from());
             }
         }
     }
 
-    /** Otherwise one of the two copies would go unnoticed. */
+    /** Resuming silently would leave two copies of the data. */
     @Test
     void moveAside_newDataAtOriginalPath_throws() throws Exception {
         List<Rename> plan = createPlan(Optional.empty());

@@ -21,11 +21,11 @@ class StateDirectoryTest {
     void lock_missingDirectory_createsItWithParents() throws IOException {
         Path nested = directory.resolve("a/b/state");
 
-        try (StateDirectory locked = StateDirectory.lock(nested)) {
+        try (StateDirectory stateDirectory = StateDirectory.lock(nested)) {
             assertTrue(Files.isDirectory(nested));
             assertEquals(
                     nested.resolve("operation.json"),
-                    locked.file("operation.json").path());
+                    stateDirectory.file("operation.json").path());
         }
     }
 
@@ -79,10 +79,10 @@ class StateDirectoryTest {
         private LockHolder() {}
 
         public static void main(String[] arguments) throws IOException {
-            try (StateDirectory locked = StateDirectory.lock(Path.of(arguments[0]))) {
+            try (StateDirectory stateDirectory = StateDirectory.lock(Path.of(arguments[0]))) {
                 System.out.println("locked");
                 while (System.in.read() >= 0) {
-                    locked.path();
+                    stateDirectory.path();
                 }
             }
         }

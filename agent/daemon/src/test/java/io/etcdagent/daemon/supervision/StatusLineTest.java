@@ -100,7 +100,8 @@ class StatusLineTest {
     }
 
     private static HealthReport report(Verdict verdict, String state, String subState, String... reasons) {
-        UnitView unit = new UnitView("etcd.service", "systemd", state, subState, "run", Samples.TIME, 42, "success");
+        UnitView unit =
+                new UnitView("etcd.service", "systemd", state, subState, "invocation-1", Samples.TIME, 42, "success");
         return new HealthReport(
                 new ClusterHealth("c1", verdict, List.of(reasons)), List.of(), node(unit, Duration.ZERO), null, null);
     }

@@ -63,9 +63,9 @@ class SystemdNotifierTest {
         Path socket = directory.resolve("notify");
         SystemdNotifier notifier = new SystemdNotifier(socket.toString(), eventLoopGroup);
         try (FakeNotifySocket first = new FakeNotifySocket(socket.toString())) {
-            notifier.send("READY=1\nSTATUS=grüß dich");
-            first.awaitLine("STATUS=grüß dich");
-            assertEquals(List.of("READY=1", "STATUS=grüß dich"), first.lines());
+            notifier.send("READY=1\nSTATUS=café");
+            first.awaitLine("STATUS=café");
+            assertEquals(List.of("READY=1", "STATUS=café"), first.lines());
         }
         Files.deleteIfExists(socket);
         notifier.send("STATUS=dropped");

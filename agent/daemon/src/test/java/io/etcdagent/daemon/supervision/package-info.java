@@ -1,2 +1,4 @@
-@org.jspecify.annotations.NullMarked
+@NullMarked
 package io.etcdagent.daemon.supervision;
+
+import org.jspecify.annotations.NullMarked;
