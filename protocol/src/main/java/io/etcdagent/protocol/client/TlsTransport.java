@@ -81,20 +81,25 @@ public final class TlsTransport extends Transport {
             return connection;
         } catch (IOException e) {
             connection.close();
-            throw connection.hasTimedOut() ? unreachable(Reason.TIMED_OUT, null) : unreachable(reason(e), e);
+            throw connection.hasTimedOut() ? unreachable(Reason.TIMED_OUT, null) : unreachable(classify(e), e);
         }
     }
 
-    private static Reason reason(IOException failure) {
+    static Reason classify(IOException failure) {
         for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
             if (cause instanceof GeneralSecurityException) {
                 return Reason.SERVER_CERTIFICATE_UNTRUSTED;
-            } else if (cause instanceof SocketException) {
+            } else if (isConnectionReset(cause)) {
                 // An agent that rejects the certificate closes the connection while the client is still sending.
                 return Reason.CLIENT_CERTIFICATE_REJECTED;
             }
         }
         return Reason.TLS_HANDSHAKE_FAILED;
+    }
+
+    /** On JDK 17, a failed write to a SocketChannel throws a plain IOException rather than a SocketException. */
+    private static boolean isConnectionReset(Throwable failure) {
+        return failure instanceof SocketException || failure.getClass() == IOException.class;
     }
 
     private void handshake(Connection connection) throws IOException {

@@ -16,12 +16,15 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLSocket;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
@@ -124,6 +127,26 @@ final class TlsTransportTest {
                         failure.notice().text());
             }
             assertEquals(List.of(), agent.requests());
+        }
+    }
+    /** The agent may close the connection before the client has written its last handshake message. */
+    @Test
+    void classify_brokenPipeDuringHandshake_reportsRejectedCertificate() throws Exception {
+        try (ServerSocket listener = new ServerSocket(0, 5, HOST);
+                SocketChannel channel = SocketChannel.open(listener.getLocalSocketAddress())) {
+            listener.accept().close();
+            assertThrows(IOException.class, () -> {
+                while (true) {
+                    channel.socket().getOutputStream().write(0);
+                }
+            });
+            SSLContext context = TlsTransport.context(client.cert(), client.key(), authority.ca());
+            SSLSocket tls = (SSLSocket) context.getSocketFactory()
+                    .createSocket(channel.socket(), "localhost", listener.getLocalPort(), false);
+
+            IOException failure = assertThrows(IOException.class, tls::startHandshake);
+
+            assertEquals(Reason.CLIENT_CERTIFICATE_REJECTED, TlsTransport.classify(failure), failure::toString);
         }
     }
 
