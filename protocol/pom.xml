@@ -11,7 +11,7 @@
   </parent>
   <artifactId>etcd-agent-protocol</artifactId>
   <name>etcd-agent: protocol</name>
-  <description>The API of the agent: messages, their JSON, and the client.</description>
+  <description>The agent's API messages, JSON serialization and client.</description>
 
   <dependencies>
     <dependency>
@@ -27,14 +27,14 @@
   <build>
     <resources>
       <resource>
-        <!-- The agent serves it, from the same jar that holds the messages it describes. -->
+        <!-- Packages the OpenAPI document, which the agent serves, with the message classes. -->
         <directory>src/main/openapi</directory>
         <targetPath>io/etcdagent/protocol</targetPath>
       </resource>
     </resources>
     <plugins>
       <plugin>
-        <!-- The scripted agent serves the tests of etcd-agentctl too. -->
+        <!-- The etcd-agentctl tests reuse FakeAgent. -->
         <artifactId>maven-jar-plugin</artifactId>
         <executions>
           <execution>

@@ -343,7 +343,9 @@ paths:
       operationId: cancelOperation
       x-role: operate
       summary: Cancel an operation before it stops etcd
-      description: Refused once etcd is being stopped.
+      description: |
+        Refused once etcd is being stopped. If the operation is waiting for a data mismatch to be acknowledged, this
+        request acknowledges it instead.
       responses:
         "200":
           description: The current state of the operation.
@@ -361,7 +363,7 @@ paths:
       summary: Stream the events of an operation until it finishes
       description: |
         Sends one event per line, with empty lines as heartbeats. The stream ends when the operation finishes or the
-        agent stops, which the state in the last event distinguishes. Slow clients are disconnected.
+        agent stops. Check the state in the last event to tell these apart. Slow clients are disconnected.
 
         After an agent restart, the operation continues until cleanup is complete, and sequence numbers continue. The
         stream starts by replaying up to 200 past events.
@@ -561,7 +563,7 @@ paths:
       description: |
         Sends one InspectLine per line: the header, the keys, and finally the trailer or a problem. A response without
         that last line is incomplete. Empty lines are heartbeats. All keys are read at the same revision. If that
-        revision is compacted during the read, the response ends with the problem compacted. The agent reads only as
+        revision is compacted during the read, the response ends with a `compacted` problem. The agent reads only as
         fast as the client, and disconnects a client that reads nothing for a minute. The number of concurrent reads is
         limited, and excess requests fail with busy (503).
       parameters:
@@ -649,7 +651,7 @@ paths:
       summary: Watch for changes under a prefix
       description: |
         Uses the same line format as /v1/keys. The stream continues until the client closes it or an error occurs. If
-        changes are compacted before they are sent, the last line is the problem compacted.
+        changes are compacted before they are sent, the last line is a `compacted` problem.
       parameters:
         - $ref: "#/components/parameters/Prefix"
         - name: revision
@@ -830,7 +832,7 @@ components:
         notice: { $ref: "#/components/schemas/Notice", description: "The structured form of the detail, if an operation or a rollout was refused." }
 
     Notice:
-      description: A result or a refusal, for the client to lay out. Failed gates are sent alongside it and are not repeated in its text.
+      description: A result or a refusal, structured so that the client can format it. Failed gates are sent alongside it and are not repeated in its text.
       type: object
       required: [summary, details, next]
       properties:
@@ -1112,7 +1114,7 @@ components:
         hard: { type: boolean, description: Whether the gate cannot be overridden. }
         passed: { type: boolean }
         evidence: { type: string, description: The observation that the result is based on. }
-        remedy: { type: string, description: Advice that is more than a single command. Absent if there is none. }
+        remedy: { type: string, description: Free-form advice that does not fit a single command. Absent if there is none. }
         next:
           type: array
           description: The commands that help to resolve the failure, most useful first.
@@ -1122,7 +1124,7 @@ components:
         causedBy: { type: string, description: "The name of the gate whose failure explains this one. If that gate failed too, a client can omit this one." }
 
     GateId:
-      description: The gate names of this version. Later versions may add more, so `GateView.name` is an open string.
+      description: The gate names of this version. Later versions may add more, so `GateView.name` is not restricted to these values.
       type: string
       enum:
         [unit-known, cluster-reachable, all-members-started, others-healthy, quorum-without-me, no-alarm,
@@ -1187,7 +1189,7 @@ components:
         recovery: { $ref: "#/components/schemas/RecoveryAdvice" }
 
     DiagnosisId:
-      description: The diagnosis IDs of this version. Later versions may add more, so `FindingView.id` is an open string.
+      description: The diagnosis IDs of this version. Later versions may add more, so `FindingView.id` is not restricted to these values.
       type: string
       enum:
         [stopped-for-maintenance, unit-masked, unit-unusable, wiped, unit-setup-failed, killed, start-timed-out,
@@ -1423,7 +1425,7 @@ components:
         memberName: { type: string }
         state: { $ref: "#/components/schemas/OperationState" }
         phase: { $ref: "#/components/schemas/Phase", description: The current or final phase. }
-        message: { type: string, description: One line for an operator. }
+        message: { type: string, description: A one-line status. }
         requestedBy: { type: string, description: "The caller, as identified by the agent." }
         reason: { type: string }
         startedAt: { type: string, format: date-time }

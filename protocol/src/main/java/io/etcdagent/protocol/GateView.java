@@ -11,11 +11,11 @@ import org.jspecify.annotations.Nullable;
  * @param name the wire name of a {@link GateId}, possibly of a later version
  * @param hard whether the gate cannot be overridden
  * @param evidence what the agent observed, in complete sentences
- * @param remedy advice that is more than a single command; absent if there is none
+ * @param remedy free-form advice that does not fit a single command, or null
  * @param next the commands that help to resolve the failure, most useful first
  * @param overridden whether the gate passed only because an operator overrode it
- * @param retryWith the option that lets the same command pass this gate; absent if none is advisable
- * @param causedBy the name of another failed gate that fully explains this failure; absent if there is none
+ * @param retryWith the option that lets the same command pass this gate, or null if none is advisable
+ * @param causedBy the name of another failed gate that fully explains this failure, or null
  */
 @Json
 public record GateView(
@@ -82,7 +82,7 @@ public record GateView(
     /**
      * An option that etcd-agentctl appends to the operator's command line to suggest a retry.
      *
-     * @param value the option's argument; absent for a flag
+     * @param value the option's argument, or null for a flag
      */
     @Json
     public record RetryOption(String option, @Nullable String value) {

@@ -7,7 +7,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * A result or a refusal, structured so that the client decides the layout. Failed gates are sent alongside a notice as
+ * A result or a refusal, structured so that the client can format it. Failed gates are sent alongside a notice as
  * {@link GateView}s and are not repeated in its text.
  *
  * @param summary the outcome, in one or two complete sentences
@@ -26,7 +26,7 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
         return new Notice(summary, List.of(), List.of());
     }
 
-    /** Returns a copy with one more detail, adding a final period if needed, as for an exception message. */
+    /** Returns a copy with the given detail appended. A final period is added if it is missing. */
     public Notice withDetail(String detail) {
         return new Notice(summary, append(details, detail.endsWith(".") ? detail : detail + "."), next);
     }
@@ -52,7 +52,7 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
         return new Notice(outcome, List.of(), next).withDetail(summary).withDetails(details);
     }
 
-    /** Returns the whole notice as one line, for logs and for clients that do not lay it out. */
+    /** Returns the whole notice as one line, for logs and plain-text clients. */
     public String text() {
         String sentences = Stream.concat(Stream.of(summary), details.stream()).collect(Collectors.joining(" "));
         // No period follows a command, so that it can be copied.

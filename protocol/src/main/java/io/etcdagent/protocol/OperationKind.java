@@ -55,7 +55,7 @@ public enum OperationKind implements WireEnum {
         };
     }
 
-    /** Returns the sentence that tells the operator that the operation had no effect. */
+    /** Returns the message stating that the operation had no effect. */
     public String noChangeMessage() {
         return switch (this) {
             case RESTART, STOP, REBOOT_LOCK -> "Nothing was stopped.";

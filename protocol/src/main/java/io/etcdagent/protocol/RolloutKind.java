@@ -8,7 +8,7 @@ public enum RolloutKind implements WireEnum {
     /** See {@link OperationKind#DEFRAGMENT}. */
     DEFRAGMENT;
 
-    /** Returns the name for the start of a sentence. */
+    /** Returns the capitalized name for use in messages. */
     public String displayName() {
         return this == RESTART ? "Rolling restart" : "Rolling defragmentation";
     }

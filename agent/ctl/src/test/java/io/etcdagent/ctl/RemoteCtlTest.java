@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeTlsAgent;
 import io.etcdagent.protocol.client.TestCa;
-import io.etcdagent.protocol.client.TestCa.Issued;
+import io.etcdagent.protocol.client.TestCa.IssuedCertificate;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,8 +23,8 @@ final class RemoteCtlTest extends CtlFixture {
     private static Path pki;
 
     private static TestCa ca;
-    private static Issued server;
-    private static Issued client;
+    private static IssuedCertificate server;
+    private static IssuedCertificate client;
 
     @BeforeAll
     static void issueCertificates() throws IOException {

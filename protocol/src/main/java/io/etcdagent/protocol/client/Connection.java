@@ -116,9 +116,8 @@ final class Connection implements AutoCloseable {
     public synchronized void close() {
         try {
             channel.close();
-        } catch (IOException e) {
-            // Safe to ignore: the response has been read, or its failure has been reported.
-            return;
+        } catch (IOException ignored) {
+            // The response has already been read, or its failure has been reported.
         } finally {
             notifyAll();
         }

@@ -22,7 +22,7 @@ public final class EventStream<T extends Record> implements AutoCloseable {
     private volatile boolean closed;
 
     interface LineParser<T> {
-        T read(byte[] line) throws MalformedMessageException;
+        T parse(byte[] line) throws MalformedMessageException;
     }
 
     EventStream(Exchange exchange, LineParser<T> parser, Duration idleTimeout, int maxLineBytes) {
@@ -48,7 +48,7 @@ public final class EventStream<T extends Record> implements AutoCloseable {
                     return Optional.empty();
                 }
             }
-            return Optional.of(parser.read(line.toString().getBytes(StandardCharsets.ISO_8859_1)));
+            return Optional.of(parser.parse(line.toString().getBytes(StandardCharsets.ISO_8859_1)));
         } catch (MessageConstraintException | MalformedMessageException e) {
             throw exchange.protocolError(String.valueOf(e.getMessage()), e);
         } catch (IOException e) {

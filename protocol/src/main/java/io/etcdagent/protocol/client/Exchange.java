@@ -81,10 +81,8 @@ final class Exchange implements AutoCloseable {
             new DefaultHttpRequestWriter().write(request, buffer, out);
             buffer.write(json, out);
             buffer.flush(out);
-        } catch (IOException e) {
-            // The agent may reject a request and close the connection early. Its response, which is read next, explains
-            // why.
-            return;
+        } catch (IOException ignored) {
+            // The agent may reject a request and close the connection early. The response contains the reason.
         }
     }
 

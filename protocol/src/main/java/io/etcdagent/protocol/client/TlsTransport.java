@@ -39,11 +39,11 @@ public final class TlsTransport extends Transport {
      */
     public TlsTransport(AgentAddress address, Path cert, Path key, Path cacert) throws TlsFilesException {
         this.address = address;
-        this.context = context(cert, key, cacert);
+        this.context = createContext(cert, key, cacert);
     }
 
     /** Creates a context that presents the given certificate and trusts only the given CAs. */
-    static SSLContext context(Path cert, Path key, Path cacert) throws TlsFilesException {
+    static SSLContext createContext(Path cert, Path key, Path cacert) throws TlsFilesException {
         KeyManagerFactory keyManagers = KeyManagers.read(new PemFile(cert), new PemFile(key));
         X509TrustManager trustManager = new PemFile(cacert).trustManager();
         try {

@@ -29,7 +29,7 @@ public final class UnixSocketTransport extends Transport {
         try {
             return Connection.open(UnixDomainSocketAddress.of(path), timeout);
         } catch (IOException e) {
-            Reason reason = reason(e);
+            Reason reason = classify(e);
             throw new AgentUnreachableException(reason, name(), reason == Reason.CONNECTION_LOST ? e : null);
         }
     }
@@ -38,7 +38,7 @@ public final class UnixSocketTransport extends Transport {
      * Classifies a failure by exception type, because the message depends on the locale. ECONNREFUSED is reported as
      * ConnectException, EACCES and EPERM as BindException, and ENOENT and ENOTDIR have no specific type.
      */
-    Reason reason(IOException failure) {
+    Reason classify(IOException failure) {
         if (failure instanceof SocketTimeoutException) {
             return Reason.BUSY;
         } else if (failure instanceof ConnectException) {

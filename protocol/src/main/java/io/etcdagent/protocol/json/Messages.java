@@ -92,7 +92,7 @@ public final class Messages {
     private static <T extends Record> T read(Jsonb jsonb, byte[] json, Class<T> type) throws MalformedMessageException {
         T message = parse(jsonb, json, type);
         if (message == null) {
-            throw missing(type.getSimpleName());
+            throw missingFieldError(type.getSimpleName());
         }
         checkFields(message, "");
         return message;
@@ -104,7 +104,7 @@ public final class Messages {
             T message = jsonb.type(type).fromJson(reader);
             int end = position(reader.location(), json.length);
             if (!new String(json, end, json.length - end, StandardCharsets.UTF_8).isBlank()) {
-                throw malformed(end, "unexpected data after the end of the message", null);
+                throw malformedJsonError(end, "unexpected data after the end of the message", null);
             }
             return message;
         } catch (JsonException
@@ -115,10 +115,11 @@ public final class Messages {
             // The parser throws JsonException for most errors and IllegalStateException for an unknown field. Truncated
             // input and out-of-range numbers can cause the other exceptions.
             String errorMessage = String.valueOf(e.getMessage());
-            throw malformed(position(errorMessage, json.length), POSITION.split(errorMessage, 2)[0].strip(), e);
+            throw malformedJsonError(
+                    position(errorMessage, json.length), POSITION.split(errorMessage, 2)[0].strip(), e);
         } catch (StackOverflowError e) {
             // The parser skips unknown fields recursively.
-            throw malformed(json.length, "nesting too deep", e);
+            throw malformedJsonError(json.length, "nesting too deep", e);
         }
     }
 
@@ -128,11 +129,12 @@ public final class Messages {
         return position.find() ? Math.min(Integer.parseInt(position.group(1)), end) : end;
     }
 
-    private static MalformedMessageException malformed(int position, String problem, @Nullable Throwable cause) {
+    private static MalformedMessageException malformedJsonError(
+            int position, String problem, @Nullable Throwable cause) {
         return new MalformedMessageException("invalid JSON at byte " + position + ": " + problem, cause);
     }
 
-    private static MalformedMessageException missing(String field) {
+    private static MalformedMessageException missingFieldError(String field) {
         return new MalformedMessageException("required field \"" + field + "\" is missing", null);
     }
 
@@ -142,7 +144,7 @@ public final class Messages {
             Object value = componentValue(component, message);
             String name = path + component.getName();
             if (value == null && !NULLABLE.computeIfAbsent(component, Messages::isNullable)) {
-                throw missing(name);
+                throw missingFieldError(name);
             } else if (value instanceof Record nested) {
                 checkFields(nested, name + '.');
             } else if (value instanceof List<?> list) {
@@ -154,7 +156,7 @@ public final class Messages {
     private static void checkElements(List<?> list, String name) throws MalformedMessageException {
         for (int i = 0; i < list.size(); i++) {
             if (list.get(i) == null) {
-                throw missing(name + '[' + i + ']');
+                throw missingFieldError(name + '[' + i + ']');
             }
             if (list.get(i) instanceof Record nested) {
                 checkFields(nested, name + '[' + i + "].");

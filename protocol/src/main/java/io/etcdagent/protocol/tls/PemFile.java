@@ -100,8 +100,8 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
             byte[] der = Base64.getMimeDecoder().decode(matcher.group(2));
             return switch (matcher.group(1)) {
                 case "" -> decode(der, "RSA", "EC", "EdDSA");
-                case "RSA " -> decode(pkcs8(RSA, der), "RSA");
-                case "EC " -> decode(pkcs8(der(0x30, EC_PUBLIC_KEY, curve(der)), der), "EC");
+                case "RSA " -> decode(wrapInPkcs8(RSA, der), "RSA");
+                case "EC " -> decode(wrapInPkcs8(der(0x30, EC_PUBLIC_KEY, extractCurve(der)), der), "EC");
                 default -> throw new InvalidKeySpecException("unsupported key type: " + matcher.group(1));
             };
         } catch (GeneralSecurityException | IllegalArgumentException | IndexOutOfBoundsException e) {
@@ -126,12 +126,12 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
      * Wraps a key in the PKCS#8 structure that the JDK requires (RFC 5208: version, algorithm, key). kubeadm, cfssl and
      * older OpenSSL versions write keys without it.
      */
-    private static byte[] pkcs8(byte[] algorithm, byte[] key) {
+    private static byte[] wrapInPkcs8(byte[] algorithm, byte[] key) {
         return der(0x30, new byte[] {2, 1, 0}, algorithm, der(0x04, key));
     }
 
     /** Extracts the curve OID from an ECPrivateKey (RFC 5915: version, key, {@code [0]} curve). */
-    private static byte[] curve(byte[] key) throws InvalidKeySpecException {
+    private static byte[] extractCurve(byte[] key) throws InvalidKeySpecException {
         int versionOffset = key[1] < 0 ? 2 + (key[1] & 0x7f) : 2;
         int keyOffset = versionOffset + 3;
         int curveOffset = keyOffset + 2 + key[keyOffset + 1];

@@ -148,7 +148,7 @@ class DataStreamTest {
     @Test
     void snapshot_truncatedDownload_throws() throws Exception {
         FakeAgent.Script truncated = FakeAgent.raw(
-                "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\n" + "Content-Length: 10\r\n\r\n12345");
+                "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nContent-Length: 10\r\n\r\n12345");
         try (FakeAgent agent = agent(truncated);
                 Download download = client().snapshot("etcd 2", TIMEOUT)) {
             byte[] bytes = new byte[100];

@@ -157,7 +157,7 @@ public final class FakeAgent implements AutoCloseable {
     private void serve(SocketChannel channel) {
         try (channel) {
             InputStream in = Channels.newInputStream(channel);
-            RecordedRequest request = read(in);
+            RecordedRequest request = readRequest(in);
             requests.add(request);
             Script script = scripts.size() > 1 ? scripts.remove() : scripts.element();
             script.respond(request, new Connection(in, Channels.newOutputStream(channel)));
@@ -168,16 +168,12 @@ public final class FakeAgent implements AutoCloseable {
         }
     }
 
-    static RecordedRequest read(InputStream in) throws IOException {
+    static RecordedRequest readRequest(InputStream in) throws IOException {
         StringBuilder text = new StringBuilder();
-        int bodyStart = -1;
-        while (bodyStart < 0) {
+        while (text.indexOf("\r\n\r\n") < 0) {
             readSome(in, text);
-            bodyStart = text.indexOf("\r\n\r\n") + 4;
-            if (bodyStart == 3) {
-                bodyStart = -1;
-            }
         }
+        int bodyStart = text.indexOf("\r\n\r\n") + 4;
         String head = text.substring(0, bodyStart);
         int length = contentLength(head);
         while (text.length() - bodyStart < length) {

@@ -24,9 +24,9 @@ public final class FakeTlsAgent implements AutoCloseable {
     private final Set<SSLSocket> openSockets = ConcurrentHashMap.newKeySet();
 
     /** Listens on 127.0.0.1 and serves every connection with the script. */
-    public FakeTlsAgent(TestCa.Issued identity, Path clientCa, Script script) throws Exception {
+    public FakeTlsAgent(TestCa.IssuedCertificate identity, Path clientCa, Script script) throws Exception {
         this.script = script;
-        SSLContext context = TlsTransport.context(identity.cert(), identity.key(), clientCa);
+        SSLContext context = TlsTransport.createContext(identity.cert(), identity.key(), clientCa);
         server = (SSLServerSocket) context.getServerSocketFactory()
                 .createServerSocket(0, 50, InetAddress.getByAddress(new byte[] {127, 0, 0, 1}));
         server.setNeedClientAuth(true);
@@ -67,7 +67,7 @@ public final class FakeTlsAgent implements AutoCloseable {
             client.startHandshake();
             clients.add(client.getSession().getProtocol() + " "
                     + client.getSession().getPeerPrincipal().getName());
-            RecordedRequest request = FakeAgent.read(client.getInputStream());
+            RecordedRequest request = FakeAgent.readRequest(client.getInputStream());
             requests.add(request);
             script.respond(request, new Connection(client.getInputStream(), client.getOutputStream()));
         } catch (IOException | InterruptedException e) {

@@ -20,14 +20,14 @@ public final class TestCa {
     }
 
     /** The PEM files of a certificate and its key. */
-    public record Issued(Path cert, Path key) {}
+    public record IssuedCertificate(Path cert, Path key) {}
 
     private static final int VALIDITY_DAYS = 10;
 
     private final Path directory;
-    private final Issued root;
+    private final IssuedCertificate root;
 
-    private TestCa(Path directory, Issued root) {
+    private TestCa(Path directory, IssuedCertificate root) {
         this.directory = directory;
         this.root = root;
     }
@@ -35,7 +35,7 @@ public final class TestCa {
     /** Creates a CA in the given directory. */
     public static TestCa create(Path directory) throws IOException {
         Files.createDirectories(directory);
-        Issued root = new Issued(directory.resolve("ca.pem"), directory.resolve("ca-key.pem"));
+        IssuedCertificate root = new IssuedCertificate(directory.resolve("ca.pem"), directory.resolve("ca-key.pem"));
         List<String> command = newKeyCommand("/CN=authority " + directory.getFileName(), "EC", root.key());
         command.addAll(
                 List.of("-x509", "-days", Integer.toString(VALIDITY_DAYS), "-addext", "keyUsage=critical,keyCertSign"));
@@ -49,35 +49,36 @@ public final class TestCa {
     }
 
     /** Issues a certificate for servers and clients that is valid for ten days. */
-    public Issued issue(String name, String subjectAltName) {
+    public IssuedCertificate issue(String name, String subjectAltName) {
         return issue(name, subjectAltName, "EC", KeyFormat.PKCS8);
     }
 
     /** Issues a certificate with an EC or RSA key in the given format. */
-    public Issued issue(String name, String subjectAltName, String algorithm, KeyFormat format) {
-        Issued issued = issue(name, subjectAltName, algorithm, "serverAuth,clientAuth", VALIDITY_DAYS);
+    public IssuedCertificate issue(String name, String subjectAltName, String algorithm, KeyFormat format) {
+        IssuedCertificate certificate = issue(name, subjectAltName, algorithm, "serverAuth,clientAuth", VALIDITY_DAYS);
         if (format == KeyFormat.PKCS8) {
-            return issued;
+            return certificate;
         }
         Path traditional = directory.resolve(name + "-traditional-key.pem");
-        openssl(List.of("pkey", "-in", issued.key().toString(), "-traditional", "-out", traditional.toString()));
-        return new Issued(issued.cert(), traditional);
+        openssl(List.of("pkey", "-in", certificate.key().toString(), "-traditional", "-out", traditional.toString()));
+        return new IssuedCertificate(certificate.cert(), traditional);
     }
 
     /** Issues a certificate that is valid only for clients. */
-    public Issued issueForClients(String name, String subjectAltName) {
+    public IssuedCertificate issueForClients(String name, String subjectAltName) {
         return issue(name, subjectAltName, "EC", "clientAuth", VALIDITY_DAYS);
     }
 
     /** Issues a certificate that expired yesterday. */
-    public Issued issueExpired(String name, String subjectAltName) {
+    public IssuedCertificate issueExpired(String name, String subjectAltName) {
         return issue(name, subjectAltName, "EC", "serverAuth,clientAuth", -1);
     }
 
-    private Issued issue(String name, String subjectAltName, String algorithm, String usage, int days) {
-        Issued issued = new Issued(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
+    private IssuedCertificate issue(String name, String subjectAltName, String algorithm, String usage, int days) {
+        IssuedCertificate certificate =
+                new IssuedCertificate(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
         Path request = directory.resolve(name + ".csr");
-        List<String> requestCommand = newKeyCommand("/CN=" + name, algorithm, issued.key());
+        List<String> requestCommand = newKeyCommand("/CN=" + name, algorithm, certificate.key());
         requestCommand.addAll(
                 List.of("-addext", "basicConstraints=critical,CA:FALSE", "-addext", "extendedKeyUsage=" + usage));
         requestCommand.addAll(List.of("-addext", "subjectAltName=" + subjectAltName, "-out", request.toString()));
@@ -87,9 +88,9 @@ public final class TestCa {
         signCommand.addAll(
                 List.of("-CA", root.cert().toString(), "-CAkey", root.key().toString()));
         signCommand.addAll(List.of("-copy_extensions", "copyall", "-days", Integer.toString(days)));
-        signCommand.addAll(List.of("-out", issued.cert().toString()));
+        signCommand.addAll(List.of("-out", certificate.cert().toString()));
         openssl(signCommand);
-        return issued;
+        return certificate;
     }
 
     private static List<String> newKeyCommand(String subject, String algorithm, Path key) {

@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
-import io.etcdagent.protocol.client.TestCa.Issued;
+import io.etcdagent.protocol.client.TestCa.IssuedCertificate;
 import io.etcdagent.protocol.client.TestCa.KeyFormat;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.io.IOException;
@@ -48,8 +48,8 @@ final class TlsTransportTest {
 
     private TestCa authority;
     private TestCa otherAuthority;
-    private Issued server;
-    private Issued client;
+    private IssuedCertificate server;
+    private IssuedCertificate client;
 
     @BeforeAll
     void issue() throws IOException {
@@ -59,11 +59,12 @@ final class TlsTransportTest {
         client = authority.issue("client", "DNS:controller");
     }
 
-    private FakeTlsAgent agent(Issued identity) throws Exception {
+    private FakeTlsAgent agent(IssuedCertificate identity) throws Exception {
         return new FakeTlsAgent(identity, authority.ca(), FakeAgent.json(RESPONSE));
     }
 
-    private static AgentClient client(int port, Issued identity, Path ca, Duration timeout) throws TlsFilesException {
+    private static AgentClient client(int port, IssuedCertificate identity, Path ca, Duration timeout)
+            throws TlsFilesException {
         AgentAddress address = new AgentAddress("127.0.0.1", port);
         return new AgentClient(new TlsTransport(address, identity.cert(), identity.key(), ca), timeout);
     }
@@ -75,7 +76,8 @@ final class TlsTransportTest {
     @ParameterizedTest
     @CsvSource({"EC,PKCS8", "EC,TRADITIONAL", "RSA,PKCS8", "RSA,TRADITIONAL"})
     void connect_acceptsCommonKeyFormats(String algorithm, KeyFormat format) throws Exception {
-        Issued identity = authority.issue("client-" + algorithm + "-" + format, "DNS:controller", algorithm, format);
+        IssuedCertificate identity =
+                authority.issue("client-" + algorithm + "-" + format, "DNS:controller", algorithm, format);
         String header = Files.readString(identity.key()).lines().findFirst().orElseThrow();
         assertEquals(
                 format == KeyFormat.PKCS8
@@ -100,7 +102,7 @@ final class TlsTransportTest {
                     untrusted.notice().text().contains("--cacert"),
                     untrusted.notice().text());
         }
-        for (Issued invalid : List.of(
+        for (IssuedCertificate invalid : List.of(
                 authority.issue("elsewhere", "DNS:elsewhere.example,IP:192.0.2.1"),
                 authority.issueForClients("no-server", LOCALHOST_SANS),
                 authority.issueExpired("old", LOCALHOST_SANS))) {
@@ -116,7 +118,7 @@ final class TlsTransportTest {
     @Test
     void connect_clientCertificateRejected_reportsReason() throws Exception {
         try (FakeTlsAgent agent = agent(server)) {
-            for (Issued identity : List.of(
+            for (IssuedCertificate identity : List.of(
                     otherAuthority.issue("untrusted", "DNS:controller"),
                     authority.issueExpired("old-client", "DNS:controller"))) {
                 AgentUnreachableException failure =
@@ -140,7 +142,7 @@ final class TlsTransportTest {
                     channel.socket().getOutputStream().write(0);
                 }
             });
-            SSLContext context = TlsTransport.context(client.cert(), client.key(), authority.ca());
+            SSLContext context = TlsTransport.createContext(client.cert(), client.key(), authority.ca());
             SSLSocket tls = (SSLSocket) context.getSocketFactory()
                     .createSocket(channel.socket(), "localhost", listener.getLocalPort(), false);
 

@@ -77,7 +77,7 @@ class UnixSocketTransportTest {
     @Test
     void connect_listenerClosesWhileWaiting_reportsRefused() throws Exception {
         List<SocketChannel> backlog = fillBacklog();
-        BackgroundCall<Reason> connectCall = new BackgroundCall<>(() -> connectFailure(socket(), LONG_TIMEOUT));
+        BackgroundCall<Reason> connectCall = new BackgroundCall<>(() -> assertConnectFails(socket(), LONG_TIMEOUT));
         connectCall.awaitBlockedIn("connect");
         server.close();
         assertEquals(Reason.SOCKET_REFUSED, connectCall.get());
@@ -87,31 +87,31 @@ class UnixSocketTransportTest {
     @Test
     void connect_backlogStaysFull_reportsBusy() throws Exception {
         List<SocketChannel> backlog = fillBacklog();
-        assertEquals(Reason.BUSY, connectFailure(socket(), SHORT_TIMEOUT));
+        assertEquals(Reason.BUSY, assertConnectFails(socket(), SHORT_TIMEOUT));
         close(backlog);
     }
 
     @Test
     void connect_noListener_distinguishesMissingFromRefused() throws Exception {
         Path file = Files.createFile(directory.resolve("file"));
-        assertEquals(Reason.SOCKET_MISSING, connectFailure(file.resolve("s"), LONG_TIMEOUT));
-        assertEquals(Reason.SOCKET_MISSING, connectFailure(directory.resolve("none/s"), LONG_TIMEOUT));
-        assertEquals(Reason.SOCKET_REFUSED, connectFailure(file, LONG_TIMEOUT));
-        assertEquals(Reason.SOCKET_REFUSED, connectFailure(directory, LONG_TIMEOUT));
+        assertEquals(Reason.SOCKET_MISSING, assertConnectFails(file.resolve("s"), LONG_TIMEOUT));
+        assertEquals(Reason.SOCKET_MISSING, assertConnectFails(directory.resolve("none/s"), LONG_TIMEOUT));
+        assertEquals(Reason.SOCKET_REFUSED, assertConnectFails(file, LONG_TIMEOUT));
+        assertEquals(Reason.SOCKET_REFUSED, assertConnectFails(directory, LONG_TIMEOUT));
         server.close();
-        assertEquals(Reason.SOCKET_REFUSED, connectFailure(socket(), LONG_TIMEOUT));
+        assertEquals(Reason.SOCKET_REFUSED, assertConnectFails(socket(), LONG_TIMEOUT));
     }
 
     /** Uses synthetic exceptions, because tests may run as root, which is never denied access. */
     @Test
-    void reason_isIndependentOfLocale() {
+    void classify_isIndependentOfLocale() {
         UnixSocketTransport existing = new UnixSocketTransport(socket());
         UnixSocketTransport missing = new UnixSocketTransport(directory.resolve("none"));
-        assertEquals(Reason.PERMISSION_DENIED, existing.reason(new BindException("Keine Berechtigung")));
-        assertEquals(Reason.SOCKET_REFUSED, missing.reason(new ConnectException("Verbindungsaufbau abgelehnt")));
+        assertEquals(Reason.PERMISSION_DENIED, existing.classify(new BindException("Keine Berechtigung")));
+        assertEquals(Reason.SOCKET_REFUSED, missing.classify(new ConnectException("Verbindungsaufbau abgelehnt")));
         assertEquals(
-                Reason.SOCKET_MISSING, missing.reason(new SocketException("Datei oder Verzeichnis nicht gefunden")));
-        assertEquals(Reason.CONNECTION_LOST, existing.reason(new SocketException("No such file or directory")));
+                Reason.SOCKET_MISSING, missing.classify(new SocketException("Datei oder Verzeichnis nicht gefunden")));
+        assertEquals(Reason.CONNECTION_LOST, existing.classify(new SocketException("No such file or directory")));
     }
 
     @Test
@@ -197,7 +197,7 @@ class UnixSocketTransportTest {
         return connection.in().read(buffer, 0, 1) < 0 ? -1 : buffer[0];
     }
 
-    private static Reason connectFailure(Path path, Duration timeout) {
+    private static Reason assertConnectFails(Path path, Duration timeout) {
         UnixSocketTransport transport = new UnixSocketTransport(path);
         return assertThrows(AgentUnreachableException.class, () -> transport.connect(timeout))
                 .reason();
