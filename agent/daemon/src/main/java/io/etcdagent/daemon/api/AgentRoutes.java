@@ -77,7 +77,7 @@ public final class AgentRoutes {
                 mutating(
                         Method.POST,
                         Routes.UNLOCK,
-                        request -> agent.locks().unlock(RequestParser.unlock(request), request.caller())),
+                        request -> agent.locks().unlock(RequestParser.parseUnlock(request), request.caller())),
                 mutating(Method.POST, Routes.ACCEPT_ROLLBACK, this::acceptRollback),
                 get(Routes.AGENTS, request -> agent.locks().agents()),
                 new Route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
@@ -196,9 +196,9 @@ public final class AgentRoutes {
     }
 
     private Response startOperation(Request request) throws ApiException {
-        OperationRequest body = RequestParser.operation(request);
+        OperationRequest body = RequestParser.parseOperation(request);
         OperationView operation =
-                agent.operations().start(body, RequestParser.idempotencyKey(request, body), request.caller());
+                agent.operations().start(body, RequestParser.parseIdempotencyKey(request, body), request.caller());
         return document(202, operation).withHeader("Location", Routes.operation(operation.id()));
     }
 
@@ -209,14 +209,14 @@ public final class AgentRoutes {
     }
 
     private Response startRollout(Request request) throws ApiException {
-        RolloutRequest body = RequestParser.rollout(request);
+        RolloutRequest body = RequestParser.parseRollout(request);
         RolloutView rollout =
-                agent.rollouts().startRollout(body, RequestParser.idempotencyKey(request, body), request.caller());
+                agent.rollouts().startRollout(body, RequestParser.parseIdempotencyKey(request, body), request.caller());
         return document(202, rollout).withHeader("Location", Routes.ROLLOUT);
     }
 
     private Response startBackup(Request request) throws ApiException {
-        BackupRequest body = RequestParser.backup(request);
+        BackupRequest body = RequestParser.parseBackup(request);
         try {
             return document(202, agent.backupStarter().start(body));
         } catch (RequestRefusedException e) {
@@ -225,7 +225,7 @@ public final class AgentRoutes {
     }
 
     private AcceptedRollback acceptRollback(Request request) throws ApiException {
-        AcceptRollbackRequest body = RequestParser.acceptRollback(request);
+        AcceptRollbackRequest body = RequestParser.parseAcceptRollback(request);
         try {
             return agent.rollbackAcceptor()
                     .accept(request.caller().name(), RequestParser.normalizeReason(body.reason()), body.force());
@@ -239,7 +239,7 @@ public final class AgentRoutes {
                 Method.POST,
                 path,
                 request -> agent.rollouts()
-                        .changeRollout(targetState, RequestParser.rolloutChange(request), request.caller()));
+                        .changeRollout(targetState, RequestParser.parseRolloutChange(request), request.caller()));
     }
 
     private Response keys(Request request) throws ApiException {

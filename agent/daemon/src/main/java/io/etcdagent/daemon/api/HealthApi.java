@@ -123,7 +123,7 @@ public final class HealthApi implements AgentApi.Health {
                         ? LockApi.toView(present.stored())
                         : null,
                 rollouts.active().orElse(null),
-                // Added last, because the verdicts already include reasons for other clusters.
+                // Not passed to the monitor, whose verdicts already account for other clusters.
                 Stream.concat(
                                 checks.stream(),
                                 clusters.check(report.node().unit().name()).stream())
@@ -191,7 +191,6 @@ public final class HealthApi implements AgentApi.Health {
                 report.disruption(),
                 report.rollout(),
                 Stream.concat(operations.pendingWork().message().stream(), rollouts.lastError().stream())
-                        .filter(warning -> !warning.isEmpty())
                         .findFirst()
                         .orElse(null));
     }

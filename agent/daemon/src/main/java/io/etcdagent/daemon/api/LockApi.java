@@ -38,7 +38,7 @@ public final class LockApi implements AgentApi.Locks {
 
     private final RestartLock lock;
     private final DisruptionRecord record;
-    private final DisruptionUnlocker unlock;
+    private final DisruptionUnlocker unlocker;
     private final AgentRegistry registry;
     private final EtcdFailover etcd;
     private final Supplier<Optional<MemberList>> members;
@@ -47,13 +47,13 @@ public final class LockApi implements AgentApi.Locks {
     public LockApi(
             RestartLock lock,
             DisruptionRecord record,
-            DisruptionUnlocker unlock,
+            DisruptionUnlocker unlocker,
             AgentRegistry registry,
             EtcdFailover etcd,
             Supplier<Optional<MemberList>> members) {
         this.lock = lock;
         this.record = record;
-        this.unlock = unlock;
+        this.unlocker = unlocker;
         this.registry = registry;
         this.etcd = etcd;
         this.members = members;
@@ -106,7 +106,7 @@ public final class LockApi implements AgentApi.Locks {
     @Override
     public LockView unlock(UnlockRequest request, Caller caller) throws ApiException {
         try {
-            unlock.unlock(
+            unlocker.unlock(
                     request.operation(),
                     RequestParser.normalizeReason(request.reason()),
                     caller.name(),

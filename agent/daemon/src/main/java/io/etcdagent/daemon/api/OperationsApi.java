@@ -37,7 +37,11 @@ public final class OperationsApi implements AgentApi.Operations {
     private final Consumer<List<GateView>> refusalListener;
     private final Executor gateExecutor;
 
-    /** Creates an instance that reports the failed gates of requests refused up front to {@code refusalListener}. */
+    /**
+     * Creates an instance.
+     *
+     * @param refusalListener receives the failed gates of each request that is refused before it starts
+     */
     public OperationsApi(Operations operations, Consumer<List<GateView>> refusalListener, Executor gateExecutor) {
         this.operations = operations;
         this.refusalListener = refusalListener;

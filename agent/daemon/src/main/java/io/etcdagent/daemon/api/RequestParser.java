@@ -42,11 +42,11 @@ final class RequestParser {
 
     private RequestParser() {}
 
-    static OperationRequest operation(Request request) throws ApiException {
+    static OperationRequest parseOperation(Request request) throws ApiException {
         OperationRequest operation = read(request, OperationRequest.class);
         checkReason(operation.reason());
         checkHook(operation.hook());
-        checkSettle(operation.settleSeconds());
+        checkSettleSeconds(operation.settleSeconds());
         // Whether the named gates can be overridden is checked later.
         require(
                 operation.overrides() == null
@@ -64,11 +64,11 @@ final class RequestParser {
         return operation;
     }
 
-    static RolloutRequest rollout(Request request) throws ApiException {
+    static RolloutRequest parseRollout(Request request) throws ApiException {
         RolloutRequest rollout = read(request, RolloutRequest.class);
         checkReason(rollout.reason());
         checkHook(rollout.hook());
-        checkSettle(rollout.settleSeconds());
+        checkSettleSeconds(rollout.settleSeconds());
         require(
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
                 "\"hook\" is only valid for restarts.");
@@ -84,24 +84,24 @@ final class RequestParser {
         return rollout;
     }
 
-    static RolloutChangeRequest rolloutChange(Request request) throws ApiException {
+    static RolloutChangeRequest parseRolloutChange(Request request) throws ApiException {
         RolloutChangeRequest change = read(request, RolloutChangeRequest.class);
         checkReason(change.reason());
         return change;
     }
 
-    static BackupRequest backup(Request request) throws ApiException {
+    static BackupRequest parseBackup(Request request) throws ApiException {
         return read(request, BackupRequest.class);
     }
 
-    static UnlockRequest unlock(Request request) throws ApiException {
+    static UnlockRequest parseUnlock(Request request) throws ApiException {
         UnlockRequest unlock = read(request, UnlockRequest.class);
         checkReason(unlock.reason());
         require(!unlock.reason().isBlank(), "\"reason\" must not be blank.");
         return unlock;
     }
 
-    static AcceptRollbackRequest acceptRollback(Request request) throws ApiException {
+    static AcceptRollbackRequest parseAcceptRollback(Request request) throws ApiException {
         AcceptRollbackRequest body = read(request, AcceptRollbackRequest.class);
         checkReason(body.reason());
         require(!body.reason().isBlank(), "\"reason\" must not be blank.");
@@ -112,7 +112,7 @@ final class RequestParser {
      * Returns the idempotency key, if any, with a digest of the request. The digest is computed from the re-serialized
      * body, so that it does not depend on field order, whitespace or explicit nulls.
      */
-    static Optional<IdempotencyKey> idempotencyKey(Request request, Record body) throws ApiException {
+    static Optional<IdempotencyKey> parseIdempotencyKey(Request request, Record body) throws ApiException {
         Optional<String> value = request.header(Routes.IDEMPOTENCY_KEY);
         require(
                 value.isEmpty() || IDEMPOTENCY_KEY.matcher(value.get()).matches(),
@@ -153,7 +153,7 @@ final class RequestParser {
                         + " dots, underscores and hyphens, and start with a letter or a digit.");
     }
 
-    private static void checkSettle(@Nullable Double seconds) throws ApiException {
+    private static void checkSettleSeconds(@Nullable Double seconds) throws ApiException {
         require(
                 seconds == null || (seconds >= 0 && seconds <= MAX_SETTLE_SECONDS),
                 "\"settleSeconds\" must be between 0 and " + (int) MAX_SETTLE_SECONDS + '.');

@@ -83,7 +83,7 @@ public final class DataReader {
      *
      * @param key a non-empty key
      */
-    @SuppressWarnings("ArrayRecordComponent") // see KeysQuery
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
     public record KeyQuery(byte[] key, long revision, boolean stale, int valueBytes) implements Query {}
 
     /**
@@ -91,7 +91,7 @@ public final class DataReader {
      *
      * @param depth the number of levels below the prefix
      */
-    @SuppressWarnings("ArrayRecordComponent") // see KeysQuery
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
     public record TablesQuery(byte[] prefix, int depth, long revision, boolean stale) implements Query {}
 
     /**
@@ -106,7 +106,7 @@ public final class DataReader {
      *
      * @param revision the revision to start from, or 0 for new changes only
      */
-    @SuppressWarnings("ArrayRecordComponent") // see KeysQuery
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
     public record WatchQuery(byte[] prefix, long revision, int valueBytes) implements Query {}
 
     /**

@@ -69,21 +69,21 @@ final class KeyScanner {
             EtcdConnection member, PageRequest range, PagePlanner.PageSizes sizes, Output output, Duration timeout)
             throws EtcdException {
         KeyScanner scanner = new KeyScanner(member, range, sizes, output);
-        Page first = scanner.read(range.revision(), range.serializable(), timeout);
-        scanner.page = first;
-        scanner.revision = range.revision() == 0 ? first.keys().revision() : range.revision();
+        Page firstPage = scanner.read(range.revision(), range.serializable(), timeout);
+        scanner.page = firstPage;
+        scanner.revision = range.revision() == 0 ? firstPage.keys().revision() : range.revision();
         return scanner;
     }
 
     /** Returns the header line. Must be called before {@link #scan}. */
     InspectHeader header() {
-        KeyPage first = Objects.requireNonNull(page).keys();
-        return new InspectHeader(first.cluster().hex(), first.member().hex(), revision, range.serializable());
+        KeyPage firstPage = Objects.requireNonNull(page).keys();
+        return new InspectHeader(firstPage.cluster().hex(), firstPage.member().hex(), revision, range.serializable());
     }
 
     /**
      * Passes every key to the visitor. May be called only once. The next page is prefetched while the current one is
-     * visited, which saves a sixth of the time.
+     * visited, which reduces the scan time by about one sixth.
      *
      * @return the number of keys
      */

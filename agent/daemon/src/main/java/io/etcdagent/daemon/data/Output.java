@@ -4,7 +4,7 @@ package io.etcdagent.daemon.data;
 public interface Output {
 
     /**
-     * Writes bytes, blocking while too much earlier data is unsent. The array may be reused after this returns.
+     * Writes bytes, blocking while the send buffer is full. The array may be reused after this returns.
      *
      * @throws ClientDisconnectedException if the client has disconnected
      */

@@ -22,7 +22,7 @@ import java.util.Set;
 
 /**
  * Saves a member's snapshot to a file. The data is written to a {@code .part} file, which is renamed once it is
- * complete and verified. The file is readable only by its owner, because it contains all data of the cluster.
+ * complete and verified. The file is readable only by its owner, because it contains all of the cluster's data.
  */
 public final class SnapshotFile {
 

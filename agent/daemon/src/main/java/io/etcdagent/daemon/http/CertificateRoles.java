@@ -21,14 +21,14 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
     record Grant(Role role, Optional<Name> matchedName) {}
 
     /** Returns the highest role granted by any name in the certificate. */
-    Grant grant(X509Certificate certificate) {
-        return grant(Role.OPERATE, operate, certificate)
-                .or(() -> grant(Role.INSPECT, inspect, certificate))
-                .or(() -> grant(Role.OBSERVE, observe, certificate))
+    Grant resolve(X509Certificate certificate) {
+        return resolve(Role.OPERATE, operate, certificate)
+                .or(() -> resolve(Role.INSPECT, inspect, certificate))
+                .or(() -> resolve(Role.OBSERVE, observe, certificate))
                 .orElseGet(() -> new Grant(Role.NONE, Optional.empty()));
     }
 
-    private static Optional<Grant> grant(Role role, List<Name> names, X509Certificate certificate) {
+    private static Optional<Grant> resolve(Role role, List<Name> names, X509Certificate certificate) {
         return names.stream()
                 .filter(name -> name.matches(certificate))
                 .findFirst()

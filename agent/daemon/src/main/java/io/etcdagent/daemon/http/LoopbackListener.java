@@ -90,7 +90,8 @@ public final class LoopbackListener implements AutoCloseable {
      */
     private static Router.Route requireLocalHostHeader(Router.Route route) {
         return new Router.Route(route.method(), route.path(), route.role(), route.mediaType(), request -> {
-            if (!request.header("Host").map(LoopbackListener::isLocalHost).orElse(true)) {
+            Optional<String> host = request.header("Host");
+            if (host.isPresent() && !isLocalHost(host.get())) {
                 throw ProblemType.MISDIRECTED.toException("The Host header must be localhost or a loopback address.");
             }
             return route.endpoint().handle(request);

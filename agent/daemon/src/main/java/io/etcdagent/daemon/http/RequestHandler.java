@@ -145,7 +145,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         requestInFlight = true;
         channel.config().setAutoRead(false);
         if (message instanceof Problem tooLarge) {
-            send(router.malformed(caller, tooLarge));
+            send(router.malformedRequestResponse(caller, tooLarge));
             return;
         }
         FullHttpRequest httpRequest = (FullHttpRequest) message;
@@ -154,7 +154,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
             supportsChunked = !httpRequest.protocolVersion().equals(HttpVersion.HTTP_1_0);
             closeAfterResponse = error.isPresent() || !supportsChunked || !HttpUtil.isKeepAlive(httpRequest);
             if (error.isPresent()) {
-                send(router.malformed(caller, ProblemType.BAD_REQUEST.toProblem(error.get())));
+                send(router.malformedRequestResponse(caller, ProblemType.BAD_REQUEST.toProblem(error.get())));
             } else {
                 dispatch(toRequest(httpRequest));
             }
@@ -200,7 +200,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
                 }
             });
         } catch (RejectedExecutionException e) {
-            send(router.busy(request));
+            send(router.busyResponse(request));
         }
     }
 
@@ -237,7 +237,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         } catch (ApiException e) {
             send(router.document(e.problem()));
         } catch (RejectedExecutionException e) {
-            send(router.busy(request));
+            send(router.busyResponse(request));
         }
     }
 

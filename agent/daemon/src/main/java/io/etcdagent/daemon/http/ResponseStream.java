@@ -95,7 +95,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
                 // The writer failed only because the client disconnected.
                 abort(CLIENT_DISCONNECTED);
             } else {
-                Problem problem = router.problem(request, e);
+                Problem problem = router.toProblem(request, e);
                 connection.runOnEventLoop(() -> fail(problem));
             }
         }

@@ -96,19 +96,19 @@ public final class Router {
         try {
             response = dispatch(request);
         } catch (ApiException | RuntimeException e) {
-            response = document(problem(request, e));
+            response = document(toProblem(request, e));
         }
         return response instanceof Response.Document document ? auditIfRequired(request, document) : response;
     }
 
     /** Returns the response for a request that the worker pool rejected. */
-    Response.Document busy(Request request) {
+    Response.Document busyResponse(Request request) {
         Problem problem = ProblemType.BUSY.toProblem("Too many pending requests. Try again later.");
         return auditIfRequired(request, document(problem).withHeader("Retry-After", "1"));
     }
 
     /** Returns the response for a request that could not be parsed. */
-    Response.Document malformed(Caller caller, Problem problem) {
+    Response.Document malformedRequestResponse(Caller caller, Problem problem) {
         audit.recordMalformed(caller, problem);
         return document(problem);
     }
@@ -118,7 +118,7 @@ public final class Router {
     }
 
     /** Converts a failure to a problem. An internal error is logged and reported only by its ID. */
-    Problem problem(Request request, Exception failure) {
+    Problem toProblem(Request request, Exception failure) {
         if (failure instanceof ApiException apiException) {
             return apiException.problem();
         }

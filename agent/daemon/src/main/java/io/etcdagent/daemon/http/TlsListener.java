@@ -63,9 +63,10 @@ public final class TlsListener implements AutoCloseable {
     /** The maximum time that sent data may remain unacknowledged. */
     private static final int TCP_USER_TIMEOUT_MILLIS = 30_000;
 
-    /** Limits for untrusted text in the log. */
+    /** The maximum length of a client's common name in the log. */
     private static final int MAX_NAME_LENGTH = 100;
 
+    /** The maximum length of a rejection reason in the log. */
     private static final int MAX_REASON_LENGTH = 200;
 
     private final Settings settings;
@@ -311,7 +312,7 @@ public final class TlsListener implements AutoCloseable {
      * Identifies the client by its certificate, independently of its address. The common name is quoted and escaped.
      */
     private Caller caller(X509Certificate certificate, String remoteAddress) {
-        CertificateRoles.Grant grant = settings.roles().grant(certificate);
+        CertificateRoles.Grant grant = settings.roles().resolve(certificate);
         String subject = CertificateNames.commonName(certificate)
                 .map(name -> '"'
                         + AuditLog.sanitize(name, MAX_NAME_LENGTH)
@@ -335,13 +336,13 @@ public final class TlsListener implements AutoCloseable {
         private final Caller caller;
 
         /** The configuration with which the certificate was last verified. */
-        private volatile ServerTls verifiedWith;
+        private volatile ServerTls lastVerifiedTls;
 
-        Connection(Channel channel, List<X509Certificate> chain, Caller caller, ServerTls verifiedWith) {
+        Connection(Channel channel, List<X509Certificate> chain, Caller caller, ServerTls lastVerifiedTls) {
             this.channel = channel;
             this.chain = chain;
             this.caller = caller;
-            this.verifiedWith = verifiedWith;
+            this.lastVerifiedTls = lastVerifiedTls;
         }
 
         /**
@@ -351,12 +352,12 @@ public final class TlsListener implements AutoCloseable {
         @SuppressWarnings("ReferenceEquality") // A new instance indicates a reload.
         Optional<String> validate() {
             ServerTls currentTls = files.latest().orElseThrow();
-            if (currentTls == verifiedWith) {
+            if (currentTls == lastVerifiedTls) {
                 return ServerTls.checkExpiry(chain.get(0), time.now());
             }
             Optional<String> error = currentTls.validate(chain, time.now());
             if (error.isEmpty()) {
-                verifiedWith = currentTls;
+                lastVerifiedTls = currentTls;
             }
             return error;
         }

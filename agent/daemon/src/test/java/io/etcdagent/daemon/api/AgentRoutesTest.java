@@ -85,8 +85,8 @@ class AgentRoutesTest {
     void probes_nodeUnavailable_liveButNotReady() throws Exception {
         api.health = Samples.health(Verdict.UNAVAILABLE, Verdict.HEALTHY, false);
         assertEquals("ok\n", server.curl(HOST + "/livez").body());
-        Problem down = assertProblem(server.curl(HOST + "/readyz"), ProblemType.NOT_READY);
-        assertTrue(down.detail().contains("node reason"), down.detail());
+        Problem unavailable = assertProblem(server.curl(HOST + "/readyz"), ProblemType.NOT_READY);
+        assertTrue(unavailable.detail().contains("node reason"), unavailable.detail());
 
         api.health = Samples.health(Verdict.HEALTHY, Verdict.HEALTHY, true);
         Problem stale = assertProblem(server.curl(HOST + "/readyz"), ProblemType.NOT_READY);
@@ -107,17 +107,16 @@ class AgentRoutesTest {
         assertEquals(202, response.status());
         assertEquals("/v1/operations/5f3a", response.header("location"));
         assertEquals(OperationState.RUNNING, read(response, OperationView.class).state());
-        FakeAgentApi.StartCall started = api.startCalls.remove();
+        FakeAgentApi.StartCall call = api.startCalls.remove();
         assertEquals(
-                OperationRequest.of(OperationKind.RESTART).withReason("kernel").withSettleSeconds(5.0),
-                started.request());
-        assertEquals(Optional.of("k-1"), started.key().map(IdempotencyKey::value));
-        assertEquals(Role.OPERATE, started.caller().role());
+                OperationRequest.of(OperationKind.RESTART).withReason("kernel").withSettleSeconds(5.0), call.request());
+        assertEquals(Optional.of("k-1"), call.key().map(IdempotencyKey::value));
+        assertEquals(Role.OPERATE, call.caller().role());
         assertTrue(
-                started.caller()
+                call.caller()
                         .name()
                         .matches("uid=" + UnixListenerFixture.currentUid() + "( \\([^)]+\\))? pid=[1-9][0-9]*"),
-                started.caller().name());
+                call.caller().name());
     }
 
     @Test

@@ -8,8 +8,8 @@ import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.State;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class HealthApiTest {
@@ -21,7 +21,7 @@ class HealthApiTest {
 
     private static Optional<String> reason(State state, Duration age, String... failure) {
         return HealthApi.disruptionReason(
-                new CachedDisruption(state, age, List.of(failure).stream().findFirst()), STALE_AFTER);
+                new CachedDisruption(state, age, Stream.of(failure).findFirst()), STALE_AFTER);
     }
 
     private static void assertReason(String expected, State state, Duration age, String... failure) {

@@ -7,7 +7,6 @@ import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
-import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
@@ -33,8 +32,7 @@ final class OpenApiIT {
             }
             OpenApiSpec.Example example = spec.examples(route).get(0);
             String target = example.target().replace("/5f3a", "/" + id);
-            Curl.Result response = Curl.run(
-                    agent.socket(), List.of("http://localhost" + target).toArray(String[]::new));
+            Curl.Result response = Curl.run(agent.socket(), "http://localhost" + target);
             spec.assertMatches(route, response);
             assertTrue(response.status() < 500 || route.contains("health"), () -> route + " " + response);
             requests++;

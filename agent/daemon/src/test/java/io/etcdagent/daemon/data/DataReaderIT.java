@@ -243,11 +243,11 @@ class DataReaderIT {
 
     @Test
     void keys_clientDisconnects_cancelsEtcdCall() throws Exception {
-        writer.fill("/left/", 100, 10);
+        writer.fill("/disconnect/", 100, 10);
         member().pause();
         try {
             RecordingOutput output = new RecordingOutput();
-            FutureTask<Boolean> read = task(() -> reader(PageSizes.DEFAULT).keys(prefixQuery("/left/"), output));
+            FutureTask<Boolean> read = task(() -> reader(PageSizes.DEFAULT).keys(prefixQuery("/disconnect/"), output));
             Thread reader = new Thread(read);
             reader.start();
             Await.until("the reader is blocked on etcd", TIMEOUT, () -> reader.getState() == Thread.State.WAITING);
@@ -316,8 +316,8 @@ class DataReaderIT {
     private static LeaseView lease(long id, boolean stale) throws Exception {
         RecordingOutput output = new RecordingOutput();
         reader(PageSizes.DEFAULT).leases(stale, output);
-        InspectHeader head = Objects.requireNonNull(output.lines().get(0).header());
-        assertEquals(stale, head.stale());
+        InspectHeader header = Objects.requireNonNull(output.lines().get(0).header());
+        assertEquals(stale, header.stale());
         for (InspectLine line : output.lines()) {
             if (line.lease() != null && line.lease().id().equals(new LeaseId(id).hex())) {
                 return line.lease();
@@ -361,25 +361,25 @@ class DataReaderIT {
     /** Each read holds memory while it runs, so concurrency is limited. */
     @Test
     void keys_tooManyConcurrentReads_isRejected() throws Exception {
-        writer.put("/few", "x").flush();
+        writer.put("/concurrent", "x").flush();
         DataReader reader = reader(PageSizes.DEFAULT);
         CountDownLatch writing = new CountDownLatch(3);
         CountDownLatch release = new CountDownLatch(1);
         List<FutureTask<Boolean>> reads = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
-            reads.add(task(() -> reader.keys(prefixQuery("/few"), new RecordingOutput(write -> {
+            reads.add(task(() -> reader.keys(prefixQuery("/concurrent"), new RecordingOutput(write -> {
                 writing.countDown();
                 await(release);
             }))));
             new Thread(reads.get(i)).start();
         }
         assertTrue(writing.await(60, TimeUnit.SECONDS));
-        assertThrows(TooManyReadsException.class, () -> reader.keys(prefixQuery("/few"), new RecordingOutput()));
+        assertThrows(TooManyReadsException.class, () -> reader.keys(prefixQuery("/concurrent"), new RecordingOutput()));
         release.countDown();
         for (FutureTask<Boolean> read : reads) {
             assertTrue(read.get(60, TimeUnit.SECONDS));
         }
-        assertEquals(1, keys(reader, prefixQuery("/few")).size());
+        assertEquals(1, keys(reader, prefixQuery("/concurrent")).size());
     }
 
     private static void await(CountDownLatch latch) {

@@ -9,7 +9,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Records the output in memory. A listener runs before each write and may fail it. */
+/** Records the output in memory. A listener runs before each write and may throw to fail the write. */
 final class RecordingOutput implements Output {
 
     interface WriteListener {

@@ -120,7 +120,8 @@ class AuditLogTest {
     void audit_malformedRequests_areRateLimited() {
         Router router = router();
         for (int i = 0; i < 1000; i++) {
-            router.malformed(caller("uid=0", i, Role.OPERATE), ProblemType.BODY_TOO_LARGE.toProblem("no"));
+            router.malformedRequestResponse(
+                    caller("uid=0", i, Role.OPERATE), ProblemType.BODY_TOO_LARGE.toProblem("no"));
         }
         assertEquals(61, log.lines().size());
         assertEquals(

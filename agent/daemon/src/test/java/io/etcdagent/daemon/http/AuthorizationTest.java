@@ -84,7 +84,7 @@ class AuthorizationTest {
             };
             observers.add(curlAsNobody(server, "http://localhost/v1/gates"));
             started.await();
-            for (int i = 0; i < 2 * UnixListenerFixture.CONNECTIONS; i++) {
+            for (int i = 0; i < 2 * UnixListenerFixture.MAX_CONNECTIONS; i++) {
                 observers.add(curlAsNobody(server, "-N", "http://localhost/v1/rollouts/current/events"));
             }
             assertThrows(IOException.class, () -> Curl.awaitResult(observers.get(1)));

@@ -39,11 +39,11 @@ class CertificateRolesTest {
 
     private static boolean matches(String name, X509Certificate certificate) {
         CertificateRoles roles = new CertificateRoles(CertificateRoles.Name.parseList(name), List.of(), List.of());
-        return roles.grant(certificate).role() == Role.OBSERVE;
+        return roles.resolve(certificate).role() == Role.OBSERVE;
     }
 
     @Test
-    void grant_matchesEachNameKindInItsOwnField() throws Exception {
+    void resolve_matchesEachNameKindInItsOwnField() throws Exception {
         X509Certificate certificate = certificate(
                 "/O=example/CN=The Controller",
                 "DNS:Ctl.example.org",
@@ -73,12 +73,12 @@ class CertificateRolesTest {
     }
 
     @Test
-    void grant_wildcardCertificate_doesNotMatch() throws Exception {
+    void resolve_wildcardCertificate_doesNotMatch() throws Exception {
         assertFalse(matches("dns:ctl.example.org", certificate("/CN=x", "DNS:*.example.org")));
     }
 
     @Test
-    void grant_lookalikeSubject_doesNotMatch() throws Exception {
+    void resolve_lookalikeSubject_doesNotMatch() throws Exception {
         for (String subject : List.of(
                 "/CN=operator,CN=x", "/O=a,CN=operator", "/CN=OPERATOR", "/CN=operator ", "/CN=operator/CN=operator")) {
             assertFalse(matches("cn:operator", certificate(subject, "DNS:x")), subject);
@@ -86,7 +86,7 @@ class CertificateRolesTest {
     }
 
     @Test
-    void grant_severalMatches_returnsHighestRole() throws Exception {
+    void resolve_severalMatches_returnsHighestRole() throws Exception {
         CertificateRoles roles = new CertificateRoles(
                 CertificateRoles.Name.parseList("cn:a, dns:b.example"),
                 CertificateRoles.Name.parseList("dns:b.example"),
@@ -94,6 +94,6 @@ class CertificateRolesTest {
         X509Certificate certificate = certificate("/CN=a", "DNS:b.example");
         assertEquals(
                 new CertificateRoles.Grant(Role.INSPECT, Optional.of(new CertificateRoles.Name(Kind.DNS, "b.example"))),
-                roles.grant(certificate));
+                roles.resolve(certificate));
     }
 }

@@ -40,7 +40,7 @@ final class HttpServerFuzzTest {
     private static final Set<String> INTERIM = Set.of("100", "417");
 
     private static final int MAX_MUTATIONS_PER_INPUT = 3;
-    private static final Caller OPERATOR = new Caller("a test", Role.OPERATE);
+    private static final Caller OPERATOR = new Caller("test-caller", Role.OPERATE);
 
     private final HttpServer server = new HttpServer(
             new HttpServer.Service(
@@ -91,14 +91,14 @@ final class HttpServerFuzzTest {
     @Tag("long")
     void arbitraryBytes_causeNoInternalError(byte[] input) {
         // Use a new instance for each input, because the fake API records every request.
-        HttpServerFuzzTest fresh = new HttpServerFuzzTest();
-        fresh.serve(input);
-        assertEquals(1, fresh.serve(request("GET", "/livez", List.of(), "").getBytes(StandardCharsets.UTF_8)));
+        HttpServerFuzzTest instance = new HttpServerFuzzTest();
+        instance.serve(input);
+        assertEquals(1, instance.serve(request("GET", "/livez", List.of(), "").getBytes(StandardCharsets.UTF_8)));
     }
 
     /** Returns the examples from the OpenAPI specification and a few unusual requests. */
     private static Stream<byte[]> seeds() {
-        Stream<String> unusual = Stream.of(
+        Stream<String> edgeCases = Stream.of(
                 "GET /v1/operations/%2e%2e/%2f/events HTTP/1.1\r\nHost: a\r\nAccept: a/*;q=0.1, */*\r\n\r\n",
                 "GET http://a/v1/health?x=%ff#y HTTP/1.0\r\n\r\n",
                 request("GET", "/v1/keys?prefix=%2fa%ff&revision=9223372036854775807&keysOnly=true", List.of(), ""),
@@ -110,7 +110,7 @@ final class HttpServerFuzzTest {
         Stream<String> examples = new OpenApiSpec()
                 .examples()
                 .map(example -> request(example.method(), example.target(), example.headers(), example.body()));
-        return Stream.concat(examples, unusual).map(text -> text.getBytes(StandardCharsets.UTF_8));
+        return Stream.concat(examples, edgeCases).map(text -> text.getBytes(StandardCharsets.UTF_8));
     }
 
     private static String request(String method, String target, List<String> headers, String body) {

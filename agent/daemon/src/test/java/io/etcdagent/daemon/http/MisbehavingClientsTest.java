@@ -103,22 +103,22 @@ class MisbehavingClientsTest {
                 throw e;
             }
         };
-        RawClient silent = server.connect();
+        RawClient idleClient = server.connect();
         RawClient keepAlive = server.connect().send(RawClient.get("/livez"));
-        RawClient notReading = server.connect().send(RawClient.get("/v1/keys"));
-        RawClient incomplete = server.connect().send("GET /livez HTTP/1.1\r\nHost: loc");
+        RawClient stalledReader = server.connect().send(RawClient.get("/v1/keys"));
+        RawClient partialRequestClient = server.connect().send("GET /livez HTTP/1.1\r\nHost: loc");
         RawClient slowSender = server.connect().send("GET /livez HTTP/1.1\r\nX: ");
 
         // Check this client first: it sends a byte every few milliseconds until it is disconnected.
-        assertTrue(slowSender.isDisconnectedWhileNotReading(), "slow sender was not disconnected");
-        assertEquals("", silent.readToEnd());
-        assertEquals("", incomplete.readToEnd());
+        assertTrue(slowSender.writeUntilDisconnected(), "slow sender was not disconnected");
+        assertEquals("", idleClient.readToEnd());
+        assertEquals("", partialRequestClient.readToEnd());
         String response = keepAlive.readToEnd();
         assertTrue(response.startsWith("HTTP/1.1 200 ") && response.endsWith("ok\n"), response);
         String reason = disconnectReason.get(60, TimeUnit.SECONDS);
         assertTrue(reason.contains("stopped reading"), reason);
         assertTrue(written.get() < 2 << 20, written + " bytes were buffered for a client that does not read");
-        notReading.readToEnd();
+        stalledReader.readToEnd();
     }
 
     @Test
@@ -159,7 +159,7 @@ class MisbehavingClientsTest {
     @Test
     void connectionLimit_allBusy_rejectsNewConnection() throws Exception {
         List<RawClient> clients = new ArrayList<>();
-        for (int i = 0; i < UnixListenerFixture.CONNECTIONS; i++) {
+        for (int i = 0; i < UnixListenerFixture.MAX_CONNECTIONS; i++) {
             clients.add(server.connect());
             clients.get(i).send(RawClient.get("/v1/operations/5f3a/events")).readUntil("\r\n\r\n");
         }
@@ -172,7 +172,7 @@ class MisbehavingClientsTest {
     @Test
     void connectionLimit_evictsLongestIdleConnection() throws Exception {
         List<RawClient> clients = new ArrayList<>();
-        for (int i = 0; i < UnixListenerFixture.CONNECTIONS; i++) {
+        for (int i = 0; i < UnixListenerFixture.MAX_CONNECTIONS; i++) {
             clients.add(server.connect());
             clients.get(i).send(RawClient.get("/livez")).readUntil("ok\n");
         }

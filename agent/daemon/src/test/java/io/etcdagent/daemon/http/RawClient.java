@@ -65,7 +65,7 @@ public final class RawClient implements Closeable {
     }
 
     /** Returns whether the server closes the connection. Detects this by a failing write, without reading. */
-    public boolean isDisconnectedWhileNotReading() throws IOException {
+    public boolean writeUntilDisconnected() throws IOException {
         long deadline = System.nanoTime() + TIMEOUT.toNanos();
         try (Selector sleeper = Selector.open()) {
             while (System.nanoTime() - deadline < 0) {

@@ -105,8 +105,8 @@ public final class TlsClient implements Closeable {
             }
         } catch (SocketTimeoutException e) {
             throw new IOException("read timed out, received: " + received, e);
-        } catch (IOException e) {
-            return received.toString();
+        } catch (IOException ignored) {
+            // A reset also ends the stream.
         }
         return received.toString();
     }

@@ -235,10 +235,10 @@ class TlsListenerLimitsTest {
         TlsListener.Limits defaults = TlsListener.Limits.defaults();
         open(new TlsListener.Limits(defaults.http(), 4, Duration.ofSeconds(1)));
         SSLContext operator = client("operator");
-        List<Socket> silent = new ArrayList<>();
+        List<Socket> stalledSockets = new ArrayList<>();
         try {
             for (int i = 0; i < 10; i++) {
-                silent.add(server().connectPlain());
+                stalledSockets.add(server().connectPlain());
             }
             // Retry, because a valid handshake may also time out on a loaded machine.
             Await.until(
@@ -247,7 +247,7 @@ class TlsListenerLimitsTest {
                     () -> server().probe(operator),
                     response -> response.startsWith("HTTP/1.1 200 "));
         } finally {
-            for (Socket socket : silent) {
+            for (Socket socket : stalledSockets) {
                 socket.close();
             }
         }

@@ -21,7 +21,7 @@ import java.util.concurrent.TimeUnit;
 /** Runs a {@link UnixListener} in a temporary directory whose path is short enough for a socket. */
 public final class UnixListenerFixture implements AutoCloseable {
 
-    public static final int CONNECTIONS = 3;
+    public static final int MAX_CONNECTIONS = 3;
     public static final int WORKERS = 2;
     public static final int QUEUE_SIZE = 2;
 
@@ -63,12 +63,12 @@ public final class UnixListenerFixture implements AutoCloseable {
      * long enough for a test to detect a close that waits for it.
      */
     public static HttpServer.Limits longTimeouts() {
-        return limits(CONNECTIONS, LONG_TIMEOUT, Duration.ofMillis(100));
+        return limits(MAX_CONNECTIONS, LONG_TIMEOUT, Duration.ofMillis(100));
     }
 
     /** Like {@link #longTimeouts()}, but with near-continuous heartbeats. */
     public static HttpServer.Limits rapidHeartbeats() {
-        return limits(CONNECTIONS, LONG_TIMEOUT, Duration.ofNanos(100_000));
+        return limits(MAX_CONNECTIONS, LONG_TIMEOUT, Duration.ofNanos(100_000));
     }
 
     /** Returns limits with timeouts that a test can wait for, but that still work on a loaded machine. */

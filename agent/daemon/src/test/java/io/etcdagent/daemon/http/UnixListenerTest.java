@@ -48,7 +48,7 @@ class UnixListenerTest {
 
     @Test
     void socket_hasMode660AndIsRemovedOnClose() throws Exception {
-        whileServing(() -> {
+        withListener(() -> {
             assertEquals("rw-rw----", PosixFilePermissions.toString(Files.getPosixFilePermissions(socket)));
             assertEquals(List.of(socket), listFiles());
         });
@@ -59,7 +59,7 @@ class UnixListenerTest {
     void open_staleSocket_isReplaced() throws Exception {
         createStaleSocket(socket);
         createStaleSocket(directory.resolve("agent.sock.new"));
-        whileServing(() -> {
+        withListener(() -> {
             assertEquals(200, Curl.run(socket, "http://localhost/livez").status());
         });
         assertEquals(List.of(), listFiles());
@@ -67,8 +67,8 @@ class UnixListenerTest {
 
     @Test
     void open_socketInUse_fails() throws Exception {
-        whileServing(() -> {
-            String message = openError();
+        withListener(() -> {
+            String message = assertOpenFails();
             assertTrue(message.contains("Another process is listening on " + socket), message);
             assertEquals(200, Curl.run(socket, "http://localhost/livez").status());
         });
@@ -79,7 +79,7 @@ class UnixListenerTest {
         try (ServerSocketChannel busy = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
             busy.bind(UnixDomainSocketAddress.of(socket), 1);
             List<RawClient> queue = List.of(RawClient.connect(socket), RawClient.connect(socket));
-            openError();
+            assertOpenFails();
             for (RawClient client : queue) {
                 client.close();
             }
@@ -91,7 +91,7 @@ class UnixListenerTest {
     @Test
     void open_notASocket_fails() throws Exception {
         assertEquals(0, new ProcessBuilder("mkfifo", socket.toString()).start().waitFor());
-        String message = openError();
+        String message = assertOpenFails();
         assertTrue(message.contains("is not a socket"), message);
         assertEquals(List.of(socket), listFiles());
     }
@@ -101,7 +101,7 @@ class UnixListenerTest {
         Path target = directory.resolve("elsewhere");
         createStaleSocket(target);
         Files.createSymbolicLink(socket, target);
-        openError();
+        assertOpenFails();
         assertTrue(Files.exists(target, LinkOption.NOFOLLOW_LINKS));
     }
 
@@ -109,7 +109,7 @@ class UnixListenerTest {
     void close_socketOfAnotherAgent_isKept() throws Exception {
         UnixListener first = open();
         Files.delete(socket);
-        whileServing(() -> {
+        withListener(() -> {
             first.close();
             assertEquals(200, Curl.run(socket, "http://localhost/livez").status());
         });
@@ -118,7 +118,7 @@ class UnixListenerTest {
     @Test
     void open_pathTooLong_reportsLimit() {
         socket = directory.resolve("s".repeat(104 - directory.toString().length()));
-        String message = openError();
+        String message = assertOpenFails();
         assertTrue(message.contains("105 bytes") && message.contains("103"), message);
     }
 
@@ -126,7 +126,7 @@ class UnixListenerTest {
     void open_maxPathLength_succeeds() throws Exception {
         socket = directory.resolve("s".repeat(102 - directory.toString().length()));
         assertEquals(103, socket.toString().length());
-        whileServing(() -> {
+        withListener(() -> {
             assertEquals(200, Curl.run(socket, "http://localhost/livez").status());
         });
     }
@@ -134,12 +134,12 @@ class UnixListenerTest {
     @Test
     void open_missingDirectory_reportsDirectory() {
         socket = directory.resolve("missing/agent.sock");
-        String message = openError();
+        String message = assertOpenFails();
         assertTrue(message.contains("does not exist: " + directory.resolve("missing")), message);
         assertFalse(Files.exists(directory.resolve("missing")));
     }
 
-    private void whileServing(Action action) throws Exception {
+    private void withListener(Action action) throws Exception {
         UnixListener server = open();
         try {
             action.run();
@@ -153,7 +153,7 @@ class UnixListenerTest {
         void run() throws Exception;
     }
 
-    private String openError() {
+    private String assertOpenFails() {
         return String.valueOf(assertThrows(IOException.class, this::open).getMessage());
     }
 
