@@ -221,8 +221,8 @@ final class HealthCommands {
         lines.add(formatUnit(node.unit()));
         ExternalChange externalChange = node.externalChange();
         if (externalChange != null) {
-            lines.add(Color.YELLOW.apply("Note: ") + externalChange.message() + " (detected at "
-                    + externalChange.detectedAt() + ')');
+            lines.add(
+                    Color.YELLOW.apply("Detected at " + externalChange.detectedAt() + ": ") + externalChange.message());
         }
         return lines;
     }

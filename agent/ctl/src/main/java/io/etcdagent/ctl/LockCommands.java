@@ -148,7 +148,7 @@ final class LockCommands {
     }
 
     private static String describe(HolderView holder) {
-        return holder.description() + prefixed(", operation ", holder.operation());
+        return holder.description() + (holder.operation() == null ? "" : " (operation " + holder.operation() + ")");
     }
 
     private static List<String> formatDisruption(LockView lock) {

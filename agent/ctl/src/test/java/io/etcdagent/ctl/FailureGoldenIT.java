@@ -1,18 +1,22 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.GoldenCluster.Node;
+import io.etcdagent.daemon.etcd.Alarm;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.RawStubs;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.FileTree;
+import java.nio.file.Path;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Transcripts of outages and their repair. Each test has its own three-member cluster. */
 final class FailureGoldenIT {
-
-    private static final Map<String, String> CLUSTER_TOKEN = Map.of("ETCD_INITIAL_CLUSTER_TOKEN", "prod");
 
     @Test
     void memberDown_matchesGoldenFile() throws Exception {
@@ -45,6 +49,41 @@ final class FailureGoldenIT {
 
     @Test
     @Tag("long")
+    void restart_memberDoesNotComeBack_matchesGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(3)) {
+            Node node = cluster.node(3);
+            Path data = node.agent().dataDirectory().resolve("member");
+            Path unmounted = cluster.directory().resolve("unmounted");
+            Commands.writeScript(node.agent().hookDirectory().resolve("unmount"), "mv " + data + " " + unmounted);
+            cluster.record("restart-failed");
+            cluster.comment("The hook makes the data unavailable, so etcd must not be started.");
+            cluster.run(node, "restart --hook unmount");
+            cluster.run(cluster.node(2), "restart");
+            cluster.verify();
+        }
+    }
+
+    @Test
+    @Tag("long")
+    void restart_verificationTimesOut_matchesGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(AgentsSetup.of(3), Map.of("ETCD_AGENT_VERIFY_TIMEOUT", "15"));
+                RawStubs leader = new RawStubs(cluster.node(1).agent().endpoint())) {
+            Node node = cluster.node(3);
+            cluster.record("verification-timeout");
+            FaultPoints faultPoints = FaultPoints.of(node.agent());
+            faultPoints.arm("etcd-start.after");
+            CtlRun restart = cluster.start(node, "restart");
+            faultPoints.awaitReached();
+            leader.raise(new Alarm(MemberId.parse(cluster.node(1).memberId()), "CORRUPT"));
+            faultPoints.disarm();
+            cluster.comment("An alarm is raised while the member is starting.");
+            cluster.await(node, restart);
+            cluster.verify();
+        }
+    }
+
+    @Test
+    @Tag("long")
     void recover_diskLost_matchesGoldenFile() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node failed = cluster.node(3);
@@ -63,7 +102,7 @@ final class FailureGoldenIT {
     @Test
     @Tag("long")
     void quorumLostAndRebuilt_matchesGoldenFiles() throws Exception {
-        try (GoldenCluster cluster = new GoldenCluster(AgentsSetup.of(3).withEtcd(CLUSTER_TOKEN), Map.of())) {
+        try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node survivor = cluster.node(1);
             cluster.record("no-quorum");
             survivor.etcdctl().run("put", "/app/config", "v1");

@@ -26,30 +26,42 @@ final class Normalizer implements UnaryOperator<String> {
     private final List<Rule> rules = new ArrayList<>();
 
     Normalizer(List<Node> nodes, Path directory, String hostname) {
+        addNameRules(nodes, directory, hostname);
+        addValueRules();
+        addTimingRules();
+    }
+
+    private void addNameRules(List<Node> nodes, Path directory, String hostname) {
         addRule(Pattern.quote(directory.toString()) + "/\\d+\\.sock", "/run/etcd-agent/agent.sock");
         addLiteral(directory.toString(), "/tmp");
+        // Tests run etcd as a child process instead of a systemd unit.
+        addLiteral("etcd (run by the agent)", "etcd.service");
         for (Node node : nodes) {
             addLiteral(node.agent().dataDirectory().toString(), "/var/lib/etcd");
             addLiteral(node.agent().stateDirectory().toString(), "/var/lib/etcd-agent");
+            addLiteral(node.agent().etcdLog().toString(), "/var/log/etcd.log");
             addLiteral(node.agent().socket().toString(), "/run/etcd-agent/agent.sock");
-            addLiteral(node.agent().socket().getParent().toString(), "/etc/etcd-agent");
+            addLiteral(node.agent().hookDirectory().toString(), "/etc/etcd-agent/hooks.d");
             addLiteral(node.agent().endpoint().getHost(), "10.0.0." + node.number());
             addLiteral(node.agent().name(), "etcd-" + node.number());
             addLiteral(node.memberId(), "<id-" + node.number() + ">");
         }
-        addRule("(?<![\\w./-])" + Pattern.quote(hostname) + "(?![\\w/-])", "<host>");
+        addRule("(?<=\\b[oO]n |\\bIf |  )" + Pattern.quote(hostname) + "(?![\\w/-])", "<host>");
+    }
+
+    private void addValueRules() {
         addRule("\\d{8}-\\d{6}-[0-9a-f]{8}", "<op-id>");
         addRule("\\d{4}-\\d\\d-\\d\\dT[\\d:.]+Z|\\d{8}T\\d{6}Z", "<time>");
         addRule("from \\d+ to \\d{10,}", "from <n> to <n>");
         addRule("\\b[0-9a-f]{64}\\b", "<sha256>");
         addRule("\\b[0-9a-f]{12,32}\\b", "<id>");
-        addRule("\\b3\\.\\d\\.\\d+\\b", "<version>");
+        addRule("(?<=  )3\\.\\d+\\.\\d+(?=  )", "<version>");
         addRule("\\b\\d+(\\.\\d+)? (KiB|MiB|GiB|TiB)\\b|(?<=freed )nothing", "<size>");
         addRule("(?m)^ +\\d[\\dms.]*s(?=  )", "  <elapsed>");
         addRule("\\b(\\d+\\.\\ds|\\d+m\\d\\ds|\\d+(\\.\\d+)? m?s)\\b", "<duration>");
         addRule("uid=\\d+( \\(\\S+\\))? pid=\\d+", "uid=0 (root) pid=<n>");
         addRule("127\\.0\\.0\\.1:\\d{5}", "127.0.0.1:<port>");
-        addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at)|--rev) \\d+", "$1 <n>");
+        addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at|latest:)|--rev) \\d+", "$1 <n>");
         addRule("([rR]evision\":|-r)\\d+", "$1<n>");
         // The revision columns of keys, watch and tables. Agents write to etcd too.
         addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +- )", "%12s  %12s".formatted("<n>", "<n>"));
@@ -60,10 +72,14 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(move-leader .* to |snapshot of |matches that of )etcd-\\d \\(<id-\\d>\\)", "$1<member>");
         addRule("(?m)^(Last lines of the etcd log.*\\n)(  .*\\n)+", "$1  <etcd log>\n");
         addRule("(?m)^(  Log: +).*", "$1<etcd log>");
-        // Retries within a phase, and intermediate states of a rollout, which depend on timing.
+    }
+
+    /** Removes lines that depend on timing: retries within a phase, intermediate rollout states, and quoted log lines. */
+    private void addTimingRules() {
         addRule("(?m)^(  <elapsed>  (verify|catch-up|promote) .*\\n)(  <elapsed>  \\2 .*\\n)+", "$1");
-        addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +waiting .*\\n", "");
+        addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");
         addRule("(?m)^  > etcd-.*\\n", "");
+        addRule("(?m)^  etcd logged: .*\\n", "");
     }
 
     private void addRule(String regex, String replacement) {

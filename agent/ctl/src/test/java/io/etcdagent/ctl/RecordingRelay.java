@@ -11,6 +11,8 @@ import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
 import java.nio.file.Path;
 import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 
@@ -23,7 +25,7 @@ final class RecordingRelay implements Closeable {
     private final Path socket;
     private final Path agentSocket;
     private final ServerSocketChannel server;
-    private final StringBuffer responses = new StringBuffer();
+    private final Queue<String> responses = new ConcurrentLinkedQueue<>();
 
     RecordingRelay(Path socket, Path agentSocket) throws IOException {
         this.socket = socket;
@@ -38,7 +40,7 @@ final class RecordingRelay implements Closeable {
     }
 
     Optional<String> lastProblemType() {
-        return lastProblemType(responses.toString());
+        return lastProblemType(String.join("", responses));
     }
 
     Path socket() {
@@ -60,7 +62,7 @@ final class RecordingRelay implements Closeable {
         try (client;
                 SocketChannel agent = SocketChannel.open(UnixDomainSocketAddress.of(agentSocket))) {
             startDaemon(() -> copy(client, agent, request -> {}));
-            copy(agent, client, responses::append);
+            copy(agent, client, responses::add);
         } catch (IOException ignored) {
             // The agent is down. The client sees a closed connection.
         }

@@ -72,7 +72,7 @@ final class SharedClusterGoldenIT {
         cluster.run(follower, "restart --hook upgrade --settle 0s");
         cluster.awaitIdle();
         cluster.comment("Invalid requests.");
-        cluster.run(follower, "restart --hook missing");
+        cluster.run(follower, "restart --hook no-such-hook");
         cluster.run(follower, "restart --reboot");
         cluster.run(follower, "restart --override no-such-gate --reason test");
         cluster.run(follower, "restart --override others-healthy --reason test");
@@ -163,7 +163,7 @@ final class SharedClusterGoldenIT {
         cluster.run(follower, "rolling-restart", "n");
         cluster.run(follower, "rolling-restart -y --members no-such-member");
         cluster.run(follower, "rolling-restart -y --window never");
-        cluster.run(follower, "rolling-restart -y --hook missing");
+        cluster.run(follower, "rolling-restart -y --hook no-such-hook");
         cluster.run(follower, "rolling-restart -y --settle 0s --reason 'new certificates'");
         cluster.awaitIdle();
         cluster.run(follower, "rollout watch");

@@ -56,7 +56,8 @@ final class SingleMemberGoldenIT {
             etcdctl.run("del", "/app/large");
             CtlRun watch = cluster.start(node, "watch /app/ --rev " + firstRevision);
             watch.awaitOutput("DELETE");
-            try (DataStream ignored = node.agent().client().watch(DataQuery.all(), TIMEOUT)) {
+            DataStream secondWatch = node.agent().client().watch(DataQuery.all(), TIMEOUT);
+            try (secondWatch) {
                 cluster.comment("Two watches are already open.");
                 cluster.run(node, "watch /app/");
             }

@@ -112,7 +112,7 @@ final class DataApiIT {
                         }
                     })
                     .detail();
-            assertTrue(watchError.contains("watch --rev " + oldestRevision), watchError);
+            assertTrue(watchError.contains("--rev " + oldestRevision), watchError);
         }
     }
 

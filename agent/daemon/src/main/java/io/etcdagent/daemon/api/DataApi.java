@@ -30,9 +30,7 @@ public final class DataApi implements AgentApi.Data {
             if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
                 long oldest = e.oldestRevision().getAsLong();
                 Notice notice = Notice.of("The watch missed changes that have been compacted.")
-                        .withDetail(e.getMessage())
-                        .withNext(
-                                "To resume from the oldest available revision", "etcd-agentctl watch --rev " + oldest);
+                        .withDetail("To resume from the oldest available revision, use --rev " + oldest + ".");
                 throw ProblemType.COMPACTED.toException(notice, e);
             }
             throw toApiException(e, !query.stale());
@@ -65,7 +63,7 @@ public final class DataApi implements AgentApi.Data {
      * @param linearizable whether the read was linearizable, in which case a serializable read may still succeed
      */
     private static ApiException toApiException(EtcdException e, boolean linearizable) {
-        Notice notice = Notice.of("Cannot read from etcd.").withDetail(e.getMessage());
+        Notice notice = Notice.of("Cannot read from etcd: " + e.getMessage() + ".");
         // etcd returns this error from a member that is partitioned from the quorum.
         boolean noLeader = e.getMessage().contains("etcdserver: no leader");
         return switch (noLeader ? EtcdException.Kind.UNREACHABLE : e.kind()) {
@@ -78,7 +76,7 @@ public final class DataApi implements AgentApi.Data {
                 yield ProblemType.COMPACTED.toException(
                         notice.withDetail("Any output so far is incomplete.").withDetail(retry), e);
             }
-            case NOT_FOUND -> ProblemType.NOT_FOUND.toException(notice, e);
+            case NOT_FOUND -> ProblemType.NOT_FOUND.toException(Notice.of(e.getMessage()), e);
             case UNREACHABLE, TIMEOUT -> {
                 if (linearizable) {
                     notice = notice.withDetail(

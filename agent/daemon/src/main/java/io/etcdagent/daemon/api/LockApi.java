@@ -137,10 +137,7 @@ public final class LockApi implements AgentApi.Locks {
                     alarms.stream().map(alarm -> toView(alarm, memberList)).toList());
         } catch (EtcdException e) {
             throw ProblemType.UNAVAILABLE.toException(
-                    Notice.of("Cannot read the alarms.")
-                            .withDetail(e.getMessage())
-                            .withNext(HealthApi.CHECK_HEALTH),
-                    e);
+                    Notice.of("Cannot read the alarms: " + e.getMessage() + ".").withNext(HealthApi.CHECK_HEALTH), e);
         }
     }
 
@@ -175,8 +172,8 @@ public final class LockApi implements AgentApi.Locks {
 
     /** Translates a failure to read the coordination state. */
     static ApiException quorumUnavailable(CoordinationException failure) {
-        Notice notice = Notice.of("Cannot access the restart lock, the disruption record or rollouts without a quorum.")
-                .withDetail(failure.getMessage())
+        Notice notice = Notice.of(failure.getMessage() + ".")
+                .withDetail("This request requires a quorum.")
                 .withNext(HealthApi.CHECK_HEALTH);
         return ProblemType.UNAVAILABLE.toException(notice, failure);
     }

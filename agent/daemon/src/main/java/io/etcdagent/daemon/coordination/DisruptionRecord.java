@@ -55,8 +55,10 @@ public final class DisruptionRecord {
 
         /** Returns a one-line description that names the member, the operation and the requester. */
         public String describe() {
+            // A stop or a reboot lock rests in phase hook without running one.
+            String phaseText = kind.needsExplicitStart() && phase == Phase.HOOK ? "" : ", phase " + phase.wireName();
             return memberName + " (" + memberId + ") on " + host + " " + describeState() + " (since " + since
-                    + ", operation " + operation + ", phase " + phase.wireName() + ", requested by " + requestedBy
+                    + ", operation " + operation + phaseText + ", requested by " + requestedBy
                     + (reason.isEmpty() ? "" : ": " + reason) + ")";
         }
 
