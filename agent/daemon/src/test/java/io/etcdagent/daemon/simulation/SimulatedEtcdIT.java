@@ -118,7 +118,8 @@ class SimulatedEtcdIT {
             // Compare etcd's error messages, except for NOT_FOUND, which has several.
             return e.kind() == EtcdException.Kind.NOT_FOUND
                     ? "not found"
-                    : e.kind() + e.getMessage().replaceFirst(".*etcdserver: ", " ");
+                    : e.kind()
+                            + e.getMessage().replaceFirst(".*etcdserver: ", " ").replaceFirst(" \\(http://.*\\)$", "");
         }
     }
 

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 
 /** Tests a real agent whose etcd starts with the data of another cluster. */
 @Tag("long")
-final class ClusterMismatchIT {
+final class AgentClusterMismatchIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

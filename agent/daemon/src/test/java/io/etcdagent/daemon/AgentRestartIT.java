@@ -28,7 +28,7 @@ import org.junit.jupiter.api.function.Executable;
 
 /** Tests restarts of a single member with real agents. */
 @ExtendWith(SharedClusterExtension.class)
-final class RestartIT {
+final class AgentRestartIT {
 
     @Test
     void restart_leader_movesLeaderAndRunsAllPhases(TestAgents agents) throws Exception {
