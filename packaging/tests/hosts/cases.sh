@@ -80,7 +80,7 @@ expect_diagnosis() { expect_output "diagnose: $1" "$2" etcd-agentctl diagnose; }
 expect_config_output() { expect_output "--check-config: $1" "$2" etcd-agent --check-config; }
 expect_no_config_output() { expect_no_output "--check-config: $1" "$2" etcd-agent --check-config; }
 expect_health() { expect_output "health: $1" "$2" etcd-agentctl health; }
-expect_healthy() { expect_health "the member is healthy" "member .* is healthy"; }
+expect_healthy() { expect_health "the member is healthy" "Member .* is healthy"; }
 
 # --- Cases, each with its upstream reports ----------------------------------------------------------
 
@@ -264,7 +264,7 @@ END
     expect_healthy
     expect_config_output "reports the docker wrapper" 'docker'
     expect_no_config_output "does not assume the default name" 'etcd: name +default'
-    expect_output "recover refuses: the data directory is unknown" 'not known|not been found' etcd-agentctl recover --dry-run
+    expect_output "recover refuses: the data directory is unknown" 'FAIL data-directory' etcd-agentctl recover --dry-run
 }
 
 # gravitational/planet, goodrain/rainbond-install

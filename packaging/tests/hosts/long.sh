@@ -9,7 +9,7 @@ scenario_rollout_pauses_on_start_failure() {
     expected_down=("$follower")
     # The preflight passes, because the settings break only while etcd is down.
     assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
-    assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains ' failed: ' &&
+    assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
         assert output_contains unit-active && assert output_contains banana && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused &&
         assert test $((SECONDS - started)) -lt 60 || return 1
     # The agent keeps retrying, so fixing the cause is enough.
@@ -312,12 +312,13 @@ has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; }
 rebuild() {
     local name retry join
     if ! output=$(ctl host1 rebuild --confirm test --settle 0 "$@" 2>&1); then
-        retry=$(sed -n 's/^to proceed anyway: //p' <<<"$output")
+        retry=$(sed -n 's/^.*[Tt]o proceed anyway: //p' <<<"$output")
         [ -n "$retry" ] || fail "the refusal has no next command: $output" || return 1
         exits_with 0 on_host host1 sh -c "$retry" </dev/null || return 1
     fi
     announced=$(sed -n 's/.* restoring .*: revision \([0-9]*\), from .*/\1/p' <<<"$output")
-    join=$(sed -n '$s/.*one at a time: //p' <<<"$output")
+    join=$(sed -n 's/.*one host at a time: //p' <<<"$output")
+    [ -n "$join" ] || fail "the rebuild printed no join command: $output" || return 1
     for name in "${cluster_hosts[@]:1}"; do exits_with 0 on_host "$name" sh -c "$join" </dev/null || return 1; done
 }
 
