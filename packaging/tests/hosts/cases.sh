@@ -107,7 +107,7 @@ case_config_overrides_flags() {
         write_file etc/etcd/etcd.conf.yml 0644
     boot_host
     expect_healthy
-    expect_config_output "the flag and the misspelled key are ignored" 'etcd ignores --quota-backend-bytes.*ignores: max-wal '
+    expect_config_output "the flag and the misspelled key are ignored" 'ignores --quota-backend-bytes.*unrecognized settings: max-wal[.]'
     expect_no_config_output "a float value is accepted" PROBLEM
     expect_output "health: uses the quota from the config file" '8[.]0 GiB' etcd-agentctl health --detail
 }
@@ -170,7 +170,7 @@ case_run_binary_replaced() {
     boot_host
     expect_healthy
     on_host host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
-    expect_health "reports the replaced etcd binary" 'program-replaced: /usr/bin/etcd.*rolling-restart'
+    expect_health "reports the replaced etcd binary" 'program-replaced +/usr/bin/etcd.*rolling-restart'
 }
 
 # etcd-io/etcd#12887
@@ -188,7 +188,7 @@ case_start_low_file_limit() {
     expect_healthy
     open_connections 120 &
     await 40 output_matches 'open-files' etcd-agentctl health
-    expect_health "reports the exhausted open file limit and LimitNOFILE=" 'critical open-files.*LimitNOFILE='
+    expect_health "reports the exhausted open file limit and LimitNOFILE=" 'critical +open-files.*LimitNOFILE='
 }
 
 # open_connections COUNT: opens client connections and keeps them open.
@@ -273,7 +273,7 @@ case_unit_gateway() {
     write_drop_in ExecStart= 'ExecStart=/usr/bin/etcd gateway start --endpoints=10.77.0.12:2379 --listen-addr=0.0.0.0:2379' Type=simple
     boot_host
     expect_config_output "this host has no member" 'gateway, not a member'
-    expect_output "restart refuses" 'refus|not a member|no member|cannot|not know' sh -c 'before=$(systemctl show -P MainPID etcd)
+    expect_output "restart refuses" 'refused|not a member|Cannot reach the agent' sh -c 'before=$(systemctl show -P MainPID etcd)
         etcd-agentctl restart --reason case; [ "$(systemctl show -P MainPID etcd)" = "$before" ] || echo RESTARTED'
     expect_no_output "restart leaves the unit running" RESTARTED echo "$output"
 }
@@ -290,7 +290,7 @@ END
     boot_host
     expect_healthy
     expect_config_output "reads name and address from the running process" "http://$address:2379.*etcd: name +epsilon"
-    expect_no_config_output "does not report etcd's defaults" 'etcd: name +default|listens? on localhost'
+    expect_no_config_output "does not report etcd's defaults" 'etcd: name +default|advertises only'
     on_host host1 systemctl stop etcd
     expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +unknown +/opt/etcd may set it'
     expect_no_config_output "does not assume the default name" 'etcd: name +default'
