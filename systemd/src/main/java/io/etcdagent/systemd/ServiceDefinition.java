@@ -15,7 +15,7 @@ import java.util.stream.Stream;
  * @param environmentFiles the files of {@code EnvironmentFile=}, in order; later assignments override earlier ones
  * @param unsetEnvironment the names and assignments of {@code UnsetEnvironment=}, which are applied last
  * @param command the arguments of the last {@code ExecStart=}, starting with the program, or an empty list. systemctl
- * prints     them unquoted, so an argument that contains a space is split.
+ *     prints them unquoted, so an argument that contains a space is split.
  * @param mainPid the PID of the main process, or 0 if it is not running
  * @param user the service's user, or an empty string for root
  * @param group its primary group, or an empty string for the user's default
@@ -81,8 +81,8 @@ public record ServiceDefinition(
                                 file.group(1), file.group(2).equals("yes")))
                         .toList(),
                 parseAssignments(lastValue(properties, "UnsetEnvironment")),
-                command(lastValue(properties, "ExecStart")),
-                mainPid(lastValue(properties, "MainPID")),
+                parseCommand(lastValue(properties, "ExecStart")),
+                parseMainPid(lastValue(properties, "MainPID")),
                 lastValue(properties, "User"),
                 lastValue(properties, "Group"),
                 parseAssignments(lastValue(properties, "SupplementaryGroups")),
@@ -106,7 +106,7 @@ public record ServiceDefinition(
                 .toList();
     }
 
-    private static List<String> command(String output) {
+    private static List<String> parseCommand(String output) {
         Matcher matcher = COMMAND.matcher(output);
         return matcher.find()
                 ? Stream.of(matcher.group(1).split(" ", -1))
@@ -115,7 +115,7 @@ public record ServiceDefinition(
                 : List.of();
     }
 
-    private static long mainPid(String output) {
+    private static long parseMainPid(String output) {
         return output.matches("\\d{1,18}") ? Long.parseLong(output) : 0;
     }
 }

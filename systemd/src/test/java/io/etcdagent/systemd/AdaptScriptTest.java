@@ -25,10 +25,10 @@ class AdaptScriptTest {
 
     private static final Path SCRIPT =
             Path.of("src/main/units/etcd-agent-adapt").toAbsolutePath();
-    private static final String AGENT = "etc/systemd/system/etcd-agent.service.d/10-etcd.conf";
-    private static final String RESCUE = "etc/systemd/system/etcd-agent-rescue.service.d/10-etcd.conf";
-    private static final String JOIN = "etc/tmpfiles.d/etcd-agent-join.conf";
-    private static final String RULE = "etc/polkit-1/rules.d/50-etcd-agent.rules";
+    private static final String AGENT_DROP_IN = "etc/systemd/system/etcd-agent.service.d/10-etcd.conf";
+    private static final String RESCUE_DROP_IN = "etc/systemd/system/etcd-agent-rescue.service.d/10-etcd.conf";
+    private static final String JOIN_TMPFILES = "etc/tmpfiles.d/etcd-agent-join.conf";
+    private static final String POLKIT_RULE = "etc/polkit-1/rules.d/50-etcd-agent.rules";
 
     @TempDir
     Path directory;
@@ -56,10 +56,10 @@ class AdaptScriptTest {
     void adapt_debianUnit_writesUserAndPolkitRule() throws Exception {
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(RULE, AGENT, JOIN), generatedFiles());
-        assertTrue(read(AGENT).contains("\n[Service]\nUser=etcd\n"), read(AGENT));
-        assertTrue(read(RULE).contains("subject.user != \"etcd\""), read(RULE));
-        assertTrue(read(RULE).contains("[\"etcd.service\", \"etcd-agent-rescue.timer\"]"), read(RULE));
+        assertEquals(List.of(POLKIT_RULE, AGENT_DROP_IN, JOIN_TMPFILES), generatedFiles());
+        assertTrue(read(AGENT_DROP_IN).contains("\n[Service]\nUser=etcd\n"), read(AGENT_DROP_IN));
+        assertTrue(read(POLKIT_RULE).contains("subject.user != \"etcd\""), read(POLKIT_RULE));
+        assertTrue(read(POLKIT_RULE).contains("[\"etcd.service\", \"etcd-agent-rescue.timer\"]"), read(POLKIT_RULE));
     }
 
     @Test
@@ -85,7 +85,7 @@ class AdaptScriptTest {
         adapt();
         unitProperties.put("Id", "etcd2.service");
 
-        assertTrue(adapt().stdout().contains("wrote /" + RULE));
+        assertTrue(adapt().stdout().contains("wrote /" + POLKIT_RULE));
 
         assertEquals(1, reloadCount());
     }
@@ -120,11 +120,11 @@ class AdaptScriptTest {
 
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(AGENT, JOIN), generatedFiles());
+        assertEquals(List.of(AGENT_DROP_IN, JOIN_TMPFILES), generatedFiles());
         assertTrue(
-                read(AGENT).contains("\nUser=root\nGroup=root\n")
-                        && read(AGENT).contains("\nCapabilityBoundingSet=CAP_DAC_READ_SEARCH CAP_SYS_PTRACE\n"),
-                read(AGENT));
+                read(AGENT_DROP_IN).contains("\nUser=root\nGroup=root\n")
+                        && read(AGENT_DROP_IN).contains("\nCapabilityBoundingSet=CAP_DAC_READ_SEARCH CAP_SYS_PTRACE\n"),
+                read(AGENT_DROP_IN));
     }
 
     @Test
@@ -134,8 +134,8 @@ class AdaptScriptTest {
 
         adapt();
 
-        assertTrue(read(AGENT).contains("\nGroup=etcdgroup\n"), read(AGENT));
-        assertTrue(read(AGENT).contains("\nSupplementaryGroups=ssl-cert certs\n"), read(AGENT));
+        assertTrue(read(AGENT_DROP_IN).contains("\nGroup=etcdgroup\n"), read(AGENT_DROP_IN));
+        assertTrue(read(AGENT_DROP_IN).contains("\nSupplementaryGroups=ssl-cert certs\n"), read(AGENT_DROP_IN));
     }
 
     /** systemd reads the file as root, so etcd's user may change its content, but must not replace it. */
@@ -149,13 +149,18 @@ class AdaptScriptTest {
                 List.of(
                         "d /var/lib/etcd-agent-join 0755 root root -",
                         "f /var/lib/etcd-agent-join/etcd.env 0640 etcd root -"),
-                read(JOIN).lines().filter(line -> !line.startsWith("#")).toList());
-        assertEquals(List.of("--root=" + root + " --create " + root.resolve(JOIN)), tmpfilesInvocations());
+                read(JOIN_TMPFILES)
+                        .lines()
+                        .filter(line -> !line.startsWith("#"))
+                        .toList());
+        assertEquals(List.of("--root=" + root + " --create " + root.resolve(JOIN_TMPFILES)), tmpfilesInvocations());
 
         unitProperties.put("User", "");
         adapt();
 
-        assertTrue(read(JOIN).contains("\nf /var/lib/etcd-agent-join/etcd.env 0640 root root -\n"), read(JOIN));
+        assertTrue(
+                read(JOIN_TMPFILES).contains("\nf /var/lib/etcd-agent-join/etcd.env 0640 root root -\n"),
+                read(JOIN_TMPFILES));
         assertEquals(2, tmpfilesInvocations().size());
     }
 
@@ -165,7 +170,9 @@ class AdaptScriptTest {
 
         adapt();
 
-        assertTrue(read(AGENT).endsWith("\nReadWritePaths=-/var/lib/etcd\nReadWritePaths=-/srv/wal-1\n"), read(AGENT));
+        assertTrue(
+                read(AGENT_DROP_IN).endsWith("\nReadWritePaths=-/var/lib/etcd\nReadWritePaths=-/srv/wal-1\n"),
+                read(AGENT_DROP_IN));
     }
 
     @ParameterizedTest
@@ -187,7 +194,7 @@ class AdaptScriptTest {
         Command.Result result = adapt();
 
         assertEquals(0, result.exitStatus());
-        assertFalse(read(AGENT).contains("ReadWritePaths"), read(AGENT));
+        assertFalse(read(AGENT_DROP_IN).contains("ReadWritePaths"), read(AGENT_DROP_IN));
         assertTrue(result.stdout().contains("the data directory of etcd.service is unknown"), result.stdout());
     }
 
@@ -199,21 +206,21 @@ class AdaptScriptTest {
 
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(RULE, RESCUE, AGENT, dropIn, JOIN), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, RESCUE_DROP_IN, AGENT_DROP_IN, dropIn, JOIN_TMPFILES), generatedFiles());
         assertEquals(
                 List.of(
                         "[Service]",
                         "ExecStart=",
                         "ExecStart=-/bin/systemctl reset-failed my-etcd.service",
                         "ExecStart=/bin/systemctl start --no-block my-etcd.service"),
-                read(RESCUE).lines().skip(2).toList());
+                read(RESCUE_DROP_IN).lines().skip(2).toList());
         assertTrue(read(dropIn).contains("\nEnvironmentFile=-/var/lib/etcd-agent-join/etcd.env\n"), read(dropIn));
-        assertTrue(read(RULE).contains("[\"my-etcd.service\", "), read(RULE));
+        assertTrue(read(POLKIT_RULE).contains("[\"my-etcd.service\", "), read(POLKIT_RULE));
 
         configure("");
         unitProperties.put("Id", "etcd.service");
         adapt();
-        assertEquals(List.of(RULE, AGENT, JOIN), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, AGENT_DROP_IN, JOIN_TMPFILES), generatedFiles());
     }
 
     @Test
@@ -222,7 +229,7 @@ class AdaptScriptTest {
 
         adapt();
 
-        assertTrue(read(RULE).contains("[\"etcd2.service\", "), read(RULE));
+        assertTrue(read(POLKIT_RULE).contains("[\"etcd2.service\", "), read(POLKIT_RULE));
     }
 
     /** A rule for a unit that does not exist would let etcd's user create it. */
@@ -261,14 +268,14 @@ class AdaptScriptTest {
 
     @Test
     void adapt_manuallyWrittenFile_isPreserved() throws Exception {
-        Files.createDirectories(root.resolve(AGENT).getParent());
-        Files.writeString(root.resolve(AGENT), "[Service]\nUser=me\n");
+        Files.createDirectories(root.resolve(AGENT_DROP_IN).getParent());
+        Files.writeString(root.resolve(AGENT_DROP_IN), "[Service]\nUser=me\n");
 
         adapt();
-        assertEquals("[Service]\nUser=me\n", read(AGENT));
+        assertEquals("[Service]\nUser=me\n", read(AGENT_DROP_IN));
 
         adapt("--remove");
-        assertEquals(List.of(AGENT), generatedFiles());
+        assertEquals(List.of(AGENT_DROP_IN), generatedFiles());
     }
 
     @Test
@@ -279,7 +286,7 @@ class AdaptScriptTest {
         assertEquals(0, adapt("--remove").exitStatus());
 
         assertEquals(List.of(), generatedFiles());
-        assertFalse(Files.exists(root.resolve(AGENT).getParent()));
+        assertFalse(Files.exists(root.resolve(AGENT_DROP_IN).getParent()));
     }
 
     @ParameterizedTest
@@ -320,7 +327,7 @@ class AdaptScriptTest {
         Files.createDirectories(root.resolve("run/systemd/system"));
     }
 
-    /** The arguments of each call of {@code systemd-tmpfiles}. */
+    /** Returns the arguments of each call of {@code systemd-tmpfiles}. */
     private List<String> tmpfilesInvocations() throws IOException {
         return Files.readAllLines(directory.resolve("tmpfiles"));
     }

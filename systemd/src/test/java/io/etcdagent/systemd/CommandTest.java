@@ -126,7 +126,7 @@ class CommandTest {
     }
 
     @Test
-    void run_missingProgram_namesIt() {
+    void run_missingProgram_reportsProgramName() {
         Command command = new Command(List.of("no-such-program-here"), TIMEOUT);
 
         IOException e = assertThrows(IOException.class, command::run);
@@ -138,8 +138,8 @@ class CommandTest {
         return String.valueOf(e.getMessage());
     }
 
-    private static Command shell(String script, Duration deadline) {
-        return new Command(List.of("sh", "-c", script), deadline);
+    private static Command shell(String script, Duration timeout) {
+        return new Command(List.of("sh", "-c", script), timeout);
     }
 
     private static void assertExited(long pid) throws Exception {

@@ -51,7 +51,7 @@ class JournalctlTest {
 
     @BeforeEach
     void prepareJournal() throws Exception {
-        journal = new Journalctl(Script.write(directory.resolve("journalctl"), JOURNALCTL), Duration.ofSeconds(30));
+        journal = new Journalctl(StubScript.write(directory.resolve("journalctl"), JOURNALCTL), Duration.ofSeconds(30));
         Files.createFile(directory.resolve("entries"));
         follower = journal.follow(INVOCATION_ID);
     }
@@ -121,7 +121,7 @@ class JournalctlTest {
         assertEquals(entries.subList(Journalctl.PAGE_SIZE, entries.size()), follower.readNewLines());
     }
 
-    /** Together the lines are longer than what is kept of a command's output. */
+    /** The total size of the lines exceeds the output limit of a command. */
     @Test
     void follow_pageOverOutputLimit_keepsLatestLines() throws Exception {
         List<String> lines = numberedLines(Journalctl.PAGE_SIZE).stream()

@@ -10,7 +10,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The input was captured from systemctl of systemd 252. */
+/** The input was captured from systemctl on systemd 252. */
 class ServiceDefinitionTest {
 
     private static final UnitName ETCD = new UnitName("etcd.service");
@@ -69,7 +69,7 @@ class ServiceDefinitionTest {
 
     private ServiceDefinition read(String output) throws Exception {
         Files.writeString(directory.resolve("unit"), output);
-        String program = Script.write(directory.resolve("systemctl"), "cat '" + directory.resolve("unit") + "'");
+        String program = StubScript.write(directory.resolve("systemctl"), "cat '" + directory.resolve("unit") + "'");
         return ServiceDefinition.read(new Systemctl(program, Duration.ofSeconds(30)), ETCD);
     }
 }

@@ -15,7 +15,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The messages are those of systemctl from systemd 252 on Debian 12. */
+/** The error messages were captured from systemctl on Debian 12 (systemd 252). */
 class SystemctlTest {
 
     private static final UnitName ETCD = new UnitName("etcd.service");
@@ -25,7 +25,7 @@ class SystemctlTest {
     Path directory;
 
     private Systemctl systemctl(String script) throws Exception {
-        return new Systemctl(Script.write(directory.resolve("systemctl"), script), TIMEOUT);
+        return new Systemctl(StubScript.write(directory.resolve("systemctl"), script), TIMEOUT);
     }
 
     @Test

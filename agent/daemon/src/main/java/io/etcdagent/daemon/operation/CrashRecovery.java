@@ -60,7 +60,7 @@ final class CrashRecovery {
     /** How long one pass waits for the start gates, not counting the settle time. */
     private static final Duration PASS_TIMEOUT = Duration.ofSeconds(10);
 
-    /** etcd is started if a hook's state is unreadable for this long. Staying down is worse than disturbing a hook. */
+    /** etcd is started if a hook's state stays unreadable for this long, even though the hook may be running. */
     private static final Duration HOOK_STATE_TIMEOUT = Duration.ofSeconds(30);
 
     private static final PendingWork START_FAILED =
@@ -213,8 +213,7 @@ final class CrashRecovery {
         boolean stopOnlyInRecord = disruption.isKeepingMemberDown() && running == null && !sameOperation;
         if (stopOnlyInRecord) {
             // A stop that is refused at the last moment cannot remove its record without a quorum, and another
-            // operation
-            // may have replaced its checkpoint since.
+            // operation may have replaced its checkpoint since.
             boolean neverStopped = disruption.phase() == Phase.STOP
                     && readUnitState().map(UnitState::isActive).orElse(false);
             return neverStopped
@@ -307,14 +306,14 @@ final class CrashRecovery {
      * started first, because the quorum may depend on this member.
      */
     private PendingWork cleanUpReplacement(OperationCheckpoint replacement) {
-        OperationCheckpoint stopper = replacement.baselineOrNone().unitDown()
+        OperationCheckpoint stoppingOperation = replacement.baselineOrNone().unitDown()
                 ? replacement.previous()
                 : replacement.findUnfinished().orElse(null);
-        // A previous replacement that found etcd down decides about the start when it is cleaned up in turn.
-        if (stopper != null
+        // If a previous replacement found etcd down, its own cleanup decides whether etcd is started.
+        if (stoppingOperation != null
                 && !replacement.keepsMemberDown()
-                && !stopper.baselineOrNone().unitDown()
-                && !startIfSafe(stopper.operationId())) {
+                && !stoppingOperation.baselineOrNone().unitDown()
+                && !startIfSafe(stoppingOperation.operationId())) {
             return START_FAILED;
         }
         String name = replacement.kind().displayName() + " " + replacement.operationId();

@@ -198,7 +198,7 @@ public final class GateCheck implements OperationGates {
         }
     }
 
-    private RecordState readRecordState(Predicate<Disruption> owned) {
+    private RecordState readRecordState(Predicate<Disruption> isOwned) {
         try {
             Disruption disruption = coordination
                     .record()
@@ -208,7 +208,7 @@ public final class GateCheck implements OperationGates {
             if (disruption == null) {
                 return new RecordState.None();
             }
-            return owned.test(disruption)
+            return isOwned.test(disruption)
                     ? new RecordState.Owned(disruption.operation())
                     : new RecordState.OwnedByOther(disruption.describe());
         } catch (CoordinationException e) {

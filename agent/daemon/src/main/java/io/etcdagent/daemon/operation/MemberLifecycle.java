@@ -142,8 +142,7 @@ public final class MemberLifecycle {
         }
         OperationResult result;
         if (!failedGates.isEmpty()) {
-            // The record is removed anyway: it would block the other agents forever, and their gates detect the
-            // mismatch.
+            // Remove the record anyway: it would block the other agents forever, and their gates detect the mismatch.
             Notice notice = Notice.of(label + " was " + action + " but failed its verification.")
                     .withDetails(priorFailures);
             result = OperationResult.of(OperationState.FAILED, notice).withGates(failedGates);

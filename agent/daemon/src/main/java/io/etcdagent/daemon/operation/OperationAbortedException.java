@@ -9,9 +9,9 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Thrown to end an operation before its point of no return. The catcher calls {@link OperationRun#undo}.
+ * Thrown to end an operation before its point of no return. The caller must then call {@link OperationRun#undo}.
  *
- * <p>Throwers state only the cause. The outcome, such as "Restart failed. Nothing was stopped.", is added here.
+ * <p>The factory methods take only the cause. The outcome, such as "Restart failed. Nothing was stopped.", is added here.
  */
 public final class OperationAbortedException extends Exception {
 

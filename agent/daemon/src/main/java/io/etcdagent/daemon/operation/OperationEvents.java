@@ -201,7 +201,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
 
     private void publish() {
         heartbeat.recordProgress();
-        // Logged and audited first: if the agent dies before it notifies the subscribers, it does so after its restart.
+        // Log and audit first: if the agent dies before notifying the subscribers, they are notified after its restart.
         logState();
         long elapsedMillis = previousElapsedMillis + (time.nanos() - startNanos) / 1_000_000;
         long sequence = events.isEmpty() ? 1 : latestSequence() + 1;

@@ -97,7 +97,7 @@ public final class Operations implements AutoCloseable {
     private final Time.Signal wakeUp;
 
     // Guarded by "this".
-    private final Deque<TrackedOperation> latestFirst = new ArrayDeque<>();
+    private final Deque<TrackedOperation> trackedOperations = new ArrayDeque<>(); // Latest first.
     private @Nullable TrackedOperation current;
     private @Nullable TrackedOperation scheduled;
     private PendingWork pendingWork =
@@ -149,7 +149,7 @@ public final class Operations implements AutoCloseable {
         for (OperationHistory.SavedOperation saved : history.read()) {
             OperationEvents events = new OperationEvents(saved.events(), heartbeat, time);
             history.saveFutureEvents(events, saved.key());
-            latestFirst.addLast(new TrackedOperation(events, saved.key(), null));
+            trackedOperations.addLast(new TrackedOperation(events, saved.key(), null));
         }
         trimHistory();
     }
@@ -198,8 +198,7 @@ public final class Operations implements AutoCloseable {
             tracked = accept(request, requestedBy, gateTimeout, key.orElse(null));
         }
         try {
-            // Saved before responding and before the operation starts, but outside the lock, because the disk may be
-            // slow.
+            // Save before responding and before the operation starts, but outside the lock: the disk may be slow.
             history.add(tracked.events(), tracked.key());
         } finally {
             schedule(tracked);
@@ -299,15 +298,15 @@ public final class Operations implements AutoCloseable {
 
     /** Makes the operation the current one, replacing any entry with the same ID. */
     private synchronized void setCurrent(TrackedOperation tracked) {
-        latestFirst.removeIf(entry -> entry.hasId(tracked.view().id()));
-        latestFirst.addFirst(tracked);
+        trackedOperations.removeIf(entry -> entry.hasId(tracked.view().id()));
+        trackedOperations.addFirst(tracked);
         trimHistory();
         current = tracked;
     }
 
     private void trimHistory() {
-        while (latestFirst.size() > HISTORY_SIZE) {
-            history.remove(latestFirst.removeLast().view().id());
+        while (trackedOperations.size() > HISTORY_SIZE) {
+            history.remove(trackedOperations.removeLast().view().id());
         }
     }
 
@@ -427,7 +426,7 @@ public final class Operations implements AutoCloseable {
         if (key.isEmpty()) {
             return Optional.empty();
         }
-        for (TrackedOperation tracked : latestFirst) {
+        for (TrackedOperation tracked : trackedOperations) {
             if (tracked.key() != null
                     && key.get().isRetryOf(tracked.key(), "operation", ConflictView.of(tracked.view()))) {
                 return Optional.of(tracked.view());
@@ -438,7 +437,7 @@ public final class Operations implements AutoCloseable {
 
     /** Returns the most recent operations, latest first, including those of previous agent processes. */
     public synchronized List<OperationView> list() {
-        return latestFirst.stream().map(TrackedOperation::view).toList();
+        return trackedOperations.stream().map(TrackedOperation::view).toList();
     }
 
     /**
@@ -476,7 +475,7 @@ public final class Operations implements AutoCloseable {
     }
 
     private synchronized Optional<TrackedOperation> find(String id) {
-        return latestFirst.stream().filter(tracked -> tracked.hasId(id)).findFirst();
+        return trackedOperations.stream().filter(tracked -> tracked.hasId(id)).findFirst();
     }
 
     // The worker thread
@@ -524,7 +523,7 @@ public final class Operations implements AutoCloseable {
             OperationResult result = runOperation(operation);
             nextResume = result.unfinished() && request.kind().createsNewMember() ? time.after(RESUME_DELAY) : null;
             if (operation.run.checkpoint().holdDownReason() != null) {
-                // Must precede the result, so that the start that the result recommends is accepted.
+                // Update the pending work before publishing the result, so that the recommended start is accepted.
                 processPendingWork();
             } else if (result.unfinished()) {
                 setPendingWork(new PendingWork.Cleanup(
@@ -642,7 +641,7 @@ public final class Operations implements AutoCloseable {
     private void completeInterruptedOperations(PendingWork pending) {
         List<TrackedOperation> interrupted;
         synchronized (this) {
-            interrupted = latestFirst.stream()
+            interrupted = trackedOperations.stream()
                     .filter(tracked ->
                             tracked.operation() == null && tracked.events().isRunning())
                     .toList();

@@ -16,7 +16,7 @@ public interface Procedure {
     /** Returns the node that a new operation would work on, or empty if it has not been identified yet. */
     Optional<LocalNode> localNode();
 
-    /** Returns the names of the soft gates that a request may override. */
+    /** Returns the soft gates that a request may override. */
     Set<GateId> overridableGates();
 
     /**

@@ -31,7 +31,7 @@ final class RestartOperation extends Operation {
 
     @Override
     protected OperationResult run() throws InterruptedException {
-        Optional<OperationResult> earlyResult = checkHookIsNeeded();
+        Optional<OperationResult> earlyResult = findEarlyResult();
         if (earlyResult.isPresent()) {
             return earlyResult.get();
         }
@@ -59,11 +59,11 @@ final class RestartOperation extends Operation {
 
     @Override
     protected OperationResult dryRun() {
-        return checkHookIsNeeded().orElseGet(() -> dryRun(gates));
+        return findEarlyResult().orElseGet(() -> dryRun(gates));
     }
 
     /** Returns the final result if the hook has nothing to do or cannot be checked, and empty otherwise. */
-    private Optional<OperationResult> checkHookIsNeeded() {
+    private Optional<OperationResult> findEarlyResult() {
         if (hook == null) {
             return Optional.empty();
         }

@@ -58,7 +58,7 @@ public final class SafeStop {
 
     private RestartLock.@Nullable Claim claim;
 
-    /** When etcd must be stopped at the latest; null unless the rescue timer was armed. */
+    /** The deadline for stopping etcd, or null unless the rescue timer was armed. */
     private @Nullable Deadline stopDeadline;
 
     /** When the latest gate check expires. */
@@ -104,8 +104,8 @@ public final class SafeStop {
         run.onCancel(newClaim::wake);
         boolean acquired = newClaim.await(new RestartLock.WaitHandler() {
             @Override
-            public void onWaitingFor(KeyValue predecessor, int ahead) {
-                run.reportProgress("waiting for the restart lock, " + ahead + " ahead in the queue: "
+            public void onWaitingFor(KeyValue predecessor, int waitersAhead) {
+                run.reportProgress("waiting for the restart lock, " + waitersAhead + " ahead in the queue: "
                         + lock.describe(predecessor));
             }
 

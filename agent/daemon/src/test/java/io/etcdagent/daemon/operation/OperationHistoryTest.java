@@ -44,20 +44,20 @@ final class OperationHistoryTest {
     private final Time time = new FakeTime(System::nanoTime);
 
     @BeforeEach
-    void open() {
+    void openHistory() {
         history = new OperationHistory(stateDirectory.resolve("operations"), time);
         history.start();
     }
 
     @AfterEach
-    void close() {
+    void tearDown() {
         history.close();
     }
 
     /** Simulates an agent restart and returns the saved operations. */
     private List<SavedOperation> readAfterRestart() {
         history.close();
-        open();
+        openHistory();
         return history.read();
     }
 
@@ -67,7 +67,7 @@ final class OperationHistoryTest {
      */
     private SavedOperation awaitSavedAfterRestart(OperationEvents events) {
         history.close();
-        open();
+        openHistory();
         return Await.until(
                 "all events are saved",
                 TIMEOUT,

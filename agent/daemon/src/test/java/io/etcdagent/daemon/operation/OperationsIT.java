@@ -57,7 +57,7 @@ class OperationsIT {
     private final CountDownLatch observationLatch = new CountDownLatch(1);
 
     private final RecordingUnit unit = new RecordingUnit(System::nanoTime);
-    private volatile Duration listAge = Duration.ZERO;
+    private volatile Duration memberListAge = Duration.ZERO;
 
     OperationsIT(LocalCluster cluster) {
         fixture = new EngineFixture(connections, cluster.endpoints().get(0), CALL_TIMEOUT);
@@ -74,8 +74,7 @@ class OperationsIT {
         try (Operations operations = startIdle(fixture.newEngine(unit, this::observe, store, new SystemTime()))) {
             String firstId = submitDryRun(operations).id();
             CompletableFuture<OperationView> nextOperation = new CompletableFuture<>();
-            // Submits from the thread that publishes the result, as if a subscriber reacted before that thread
-            // continued.
+            // Submits from the publishing thread, to simulate a subscriber that reacts immediately.
             operations.events(firstId).subscribe(event -> submitOnCompletion(event, operations, nextOperation));
             observationLatch.countDown();
 
@@ -165,7 +164,7 @@ class OperationsIT {
     /** The quorum may be permanently lost, in which case a rebuild is the only remedy. */
     @Test
     void checkAdmissible_recoveryWaitingForQuorum_allowsRebuild() throws Exception {
-        listAge = Duration.ofMinutes(5);
+        memberListAge = Duration.ofMinutes(5);
         observationLatch.countDown();
         try (Operations operations = startWithInterruptedRecovery(new SystemTime())) {
             Await.until(
@@ -225,6 +224,6 @@ class OperationsIT {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        return ClusterFixture.of(1).noMemberList().listAge(listAge).observation();
+        return ClusterFixture.of(1).noMemberList().listAge(memberListAge).observation();
     }
 }

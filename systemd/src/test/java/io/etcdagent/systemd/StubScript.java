@@ -6,9 +6,9 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 
 /** Writes shell scripts that act as stubs for systemd's programs. */
-final class Script {
+final class StubScript {
 
-    private Script() {}
+    private StubScript() {}
 
     /** Writes the script, and returns its path. */
     static String write(Path file, String body) throws IOException {
