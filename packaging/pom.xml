@@ -96,8 +96,8 @@
 
   <profiles>
     <profile>
-      <!-- The packages for hosts, with a native program: minutes the first time, and more than a JDK is needed, see
-           native/README.md. -->
+      <!-- Builds the .deb and .rpm with the native binary. The first build takes several minutes and needs additional
+           tools; see packages/native/README.md. -->
       <id>packages</id>
       <properties>
         <!-- In both .deb and .rpm versions, a tilde sorts before the release. -->
@@ -183,9 +183,9 @@
                   <packager>The etcd-agent developers</packager>
                   <skipSigning>true</skipSigning>
                   <summary>Keeps etcd members healthy and restarts them one at a time</summary>
-                  <description>A small daemon beside every etcd member on plain machines. It knows how healthy its member
-and the cluster are, and takes the member down only when the cluster can spare it: one node at a time, under a
-lock and a record kept in etcd itself. Installing, upgrading or removing this package never stops etcd.</description>
+                  <description>A small daemon that runs next to each etcd member on systemd hosts. It monitors the
+health of its member and of the cluster, and takes a member down only when the cluster can spare it: one at a time,
+under a lock in etcd. Installing, upgrading or removing this package never stops etcd.</description>
                   <requires>
                     <!-- The binary's link dependencies. For the .deb, tree.sh derives them. -->
                     <require>libc.so.6(GLIBC_2.34)(64bit)</require>

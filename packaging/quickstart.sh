@@ -29,13 +29,13 @@ main() {
             --help | -h) usage; exit 0 ;;
             --keep) keep=keep; shift ;;
             --etcd) etcd=${2:-}; [ -n "$(etcd_version "$etcd")" ] || die "--etcd needs a directory with etcd and etcdctl"; shift 2 ;;
-            --members) members=${2:-}; [[ $members = [3-9] ]] || die "--members takes a number from 3 to 9"; shift 2 ;;
+            --members) members=${2:-}; [[ $members = [3-9] ]] || die "--members needs a number from 3 to 9"; shift 2 ;;
             --stop) stop "${2:-}"; exit ;;
             *) usage >&2; exit 2 ;;
         esac
     done
     require mvn flock setsid
-    [ -n "$etcd" ] || etcd=$(any_etcd)
+    [ -n "$etcd" ] || etcd=$(find_etcd)
     etcd=$(cd "$etcd" && pwd)
     build_image
     start "$members" $keep

@@ -47,7 +47,7 @@ jdk_major() {
 }
 
 # Prints "MAJOR DIRECTORY" for every JDK 17 or later, starting with the user's default.
-jdks() {
+list_jdks() {
     local home javac major
     javac=$(command -v javac || true)
     for home in "${JAVA_HOME:-}" ${javac:+"$(readlink -f "$javac")"/../..} /usr/lib/jvm/*; do
@@ -62,13 +62,13 @@ jdks() {
 
 # Sets JAVA_HOME to the preferred JDK.
 choose_jdk() {
-    local first
-    first=$(jdks | head -n 1)
-    [ -n "$first" ] || return 1
-    export JAVA_HOME=${first#* }
+    local preferred
+    preferred=$(list_jdks | head -n 1)
+    [ -n "$preferred" ] || return 1
+    export JAVA_HOME=${preferred#* }
 }
 
-# Options that prevent the warnings of JDK 24 and newer about Netty and protobuf.
+# Prints the options that suppress the Netty and protobuf warnings on JDK 24 and later.
 java_options() {
     if [ "$(jdk_major "$JAVA_HOME")" -ge 24 ]; then
         printf '%s\n' --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow
@@ -82,11 +82,11 @@ missing_packages() {
     choose_jdk || jdk_package
     for tool in "$@"; do
         # "jdk-25" means a JDK of that version, wherever it is installed.
-        has_command "$tool" || [ -n "$(jdks | sed -n "s/^${tool#jdk-} //p")" ] || printf '%s\n' "${tool_packages[$tool]}"
+        has_command "$tool" || [ -n "$(list_jdks | sed -n "s/^${tool#jdk-} //p")" ] || printf '%s\n' "${tool_packages[$tool]}"
     done
 }
 
-# Prints the package of the oldest supported JDK in apt, which is what most users run.
+# Prints the apt package of the oldest supported JDK, which is the most widely used.
 jdk_package() {
     local version
     for version in 17 21 25; do
@@ -119,7 +119,7 @@ install_hint() {
     printf 'missing: %s\n' "$1"
     if is_debian_like; then
         printf 'install with: sudo apt-get install %s' "$1"
-    elif have dnf; then
+    elif has_command dnf; then
         printf 'install with: sudo dnf install java-21-openjdk-devel maven openssl curl procps-ng util-linux python3'
     else
         printf 'Install JDK 17 or later, Maven 3.8.6 or later and the equivalents of these Debian packages, then retry.'
@@ -151,7 +151,7 @@ etcd_directory() {
 }
 
 # Prints a directory with a supported etcd, preferring the installed one.
-any_etcd() {
+find_etcd() {
     local installed
     installed=$(dirname "$(command -v etcd || printf /usr/bin/etcd)")
     case $(etcd_version "$installed") in

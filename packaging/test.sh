@@ -36,7 +36,7 @@ tree=$out/source
 # The exit status of a skipped job, as in Automake.
 exit_skipped=77
 
-# Columns: WHEN LANE NAME MINUTES NEEDS. The jobs of a lane run sequentially, each after the jobs in NEEDS have passed.
+# Columns: SUITE LANE NAME MINUTES NEEDS. The jobs of a lane run sequentially, each after the jobs in NEEDS have passed.
 # MINUTES is the timeout: 1.5 times the typical duration, plus time for downloads or compilation on the first run. A
 # job in the lane "any" runs in the first lane that reaches it. "root" means root on Debian, which is required for test
 # hosts. All jobs wait for the build, so only essential work runs in parallel with it.
@@ -107,7 +107,7 @@ job_faults() {
 # Uses the latest installed JDK, to cover newer Java versions.
 job_tests-etcd-3.4() {
     local latest
-    latest=$(jdks | sort -rn -k 1,1 | head -n 1)
+    latest=$(list_jdks | sort -rn -k 1,1 | head -n 1)
     run_tests 3.4 -Djvm="${latest#* }/bin/java" -Dtest.jvm.args="$(JAVA_HOME=${latest#* } java_options | xargs)" "$@"
 }
 
@@ -126,23 +126,23 @@ run_tests() {
     ! [ -e "$tree/agent/daemon/target/fault-matrix.txt" ] || cat "$tree/agent/daemon/target/fault-matrix.txt"
 }
 
-job_debian() { on_hosts --etcd 3.4 "$@"; }
-job_all-debian() { on_hosts --all --etcd 3.4 "$@"; }
-job_kubespray() { on_hosts --etcd 3.5 --layout kubespray "$@"; }
+job_debian() { run_host_tests --etcd 3.4 "$@"; }
+job_all-debian() { run_host_tests --all --etcd 3.4 "$@"; }
+job_kubespray() { run_host_tests --etcd 3.5 --layout kubespray "$@"; }
 job_five-hosts() {
-    on_hosts_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
+    run_host_tests_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
 }
-job_etcd-3.3() { on_hosts_with 3.3 rolling_restart_under_load; }
-job_etcd-3.7() { on_hosts_with 3.7 rolling_restart_under_load; }
+job_etcd-3.3() { run_host_tests_with 3.3 rolling_restart_under_load; }
+job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
 
-# on_hosts_with ETCD ARGUMENTS…: skips the job if that etcd version is unavailable. 3.3 is only in an old Debian
-# release, and building 3.6 or 3.7 requires Go.
-on_hosts_with() { if etcd_directory "$1"; then on_hosts --etcd "$@"; else return "$exit_skipped"; fi; }
+# run_host_tests_with ETCD ARGUMENTS…: skips the job if that etcd version is unavailable. 3.3 is only in an old
+# Debian release, and building 3.6 or 3.7 requires Go.
+run_host_tests_with() { if etcd_directory "$1"; then run_host_tests --etcd "$@"; else return "$exit_skipped"; fi; }
 
 job_cases() { bash "$out/packages/packaging/tests/hosts/cases.sh" "$@"; }
 
 # Uses a shorter timeout than the job's, so that the log lists the scenarios that were not run.
-on_hosts() {
+run_host_tests() {
     local minutes
     minutes=$(all_jobs | awk -v name="$job" '$3 == name { print $4 }')
     bash "$out/packages/packaging/tests/hosts/test.sh" --limit $((minutes - 1)) "$@"
@@ -154,16 +154,16 @@ job_quickstarts() { root=$out/packages && test_concurrent_runs && with_temp_dire
 # --- Scheduler -------------------------------------------------------------------------------------
 
 run_lane() {
-    local lane name minutes needs running=''
+    local lane name minutes needs job_pid=''
     trap 'terminate_job; exit 143' TERM
     while read -r lane name minutes needs <&3; do
-        [ "$lane" = "$1" ] || { [ "$lane" = any ] && mkdir "$out/$name.taken" 2>/dev/null; } || continue
+        [ "$lane" = "$1" ] || { [ "$lane" = any ] && mkdir "$out/$name.claimed" 2>/dev/null; } || continue
         if [[ $needs = *root* ]] && ! can_create_hosts; then
-            result "$name" 'skipped: requires root on Debian' 0
+            record_result "$name" 'skipped: requires root on Debian' 0
         elif await_passed "${needs//,/ }"; then
             run_job "$name" "$minutes"
         else
-            result "$name" 'not run' 0
+            record_result "$name" 'not run' 0
         fi
     done 3<"$out/jobs"
 }
@@ -185,28 +185,28 @@ run_job() {
     log "... $1, timeout $2 minutes, log: $out/$1.log"
     TEST_JOB=$out/$1 timeout --kill-after=60 "$2m" bash "$root/packaging/test.sh" --job "$1" \
         </dev/null >"$out/$1.log" 2>&1 &
-    running=$!
-    wait "$running" || status=$?
-    running=
+    job_pid=$!
+    wait "$job_pid" || status=$?
+    job_pid=
     case $status in 124 | 137) kill_leftovers "$1" 30 ;; *) kill_leftovers "$1" ;; esac
     case $status in
-        0) result "$1" passed $((SECONDS - start_time)) ;;
-        "$exit_skipped") result "$1" 'skipped: etcd unavailable' $((SECONDS - start_time)) ;;
-        124 | 137) result "$1" "timed out after $2 minutes" $((SECONDS - start_time)) ;;
-        *) result "$1" failed $((SECONDS - start_time)) ;;
+        0) record_result "$1" passed $((SECONDS - start_time)) ;;
+        "$exit_skipped") record_result "$1" 'skipped: etcd unavailable' $((SECONDS - start_time)) ;;
+        124 | 137) record_result "$1" "timed out after $2 minutes" $((SECONDS - start_time)) ;;
+        *) record_result "$1" failed $((SECONDS - start_time)) ;;
     esac
 }
 
 # Terminates the lane's running job, if any.
 terminate_job() {
-    [ -n "$running" ] || return 0
-    kill -TERM "$running" 2>/dev/null
-    wait "$running"
+    [ -n "$job_pid" ] || return 0
+    kill -TERM "$job_pid" 2>/dev/null
+    wait "$job_pid"
     kill_leftovers "$name" 30
 }
 
 # Written atomically, because another lane may be polling for the file.
-result() {
+record_result() {
     printf '%s\t%d:%02d\n' "$2" $(($3 / 60)) $(($3 % 60)) >"$out/$1.new"
     mv "$out/$1.new" "$out/$1.result"
     log "=== $1: $(tr '\t' ' ' <"$out/$1.result")"
@@ -215,9 +215,9 @@ result() {
 # kill_leftovers JOB [SECONDS]: kills the job's remaining processes after a grace period. etcd outlives its agent by
 # design, and test hosts take a few seconds to shut down.
 kill_leftovers() {
-    local process end=$((SECONDS + ${2:-0}))
-    while [ "$SECONDS" -lt "$end" ] && [ -n "$(job_pids "$1")" ]; do sleep 1; done
-    for process in $(job_pids "$1"); do kill -KILL "$process" 2>/dev/null; done
+    local pid deadline=$((SECONDS + ${2:-0}))
+    while [ "$SECONDS" -lt "$deadline" ] && [ -n "$(job_pids "$1")" ]; do sleep 1; done
+    for pid in $(job_pids "$1"); do kill -KILL "$pid" 2>/dev/null; done
 }
 
 job_pids() { grep -lszxF "TEST_JOB=$out/$1" /proc/[0-9]*/environ | cut -d / -f 3; }
@@ -229,7 +229,7 @@ terminate_lanes() {
 
 # --- Report ----------------------------------------------------------------------------------------
 
-report() {
+print_report() {
     local name result passed=0 failed=()
     printf '\n%-16s %-30s %6s  %s\n' job result min:s details
     while read -r _ name _; do
@@ -280,7 +280,7 @@ copy_source() {
 }
 
 main() {
-    local lane when=short job
+    local lane suite=short job
     lanes=()
     case ${1:-} in
         --help | -h) usage; exit 0 ;;
@@ -294,7 +294,7 @@ main() {
             "job_$job" "${@:3}"
             exit
             ;;
-        --all) when=all; shift ;;
+        --all) suite=all; shift ;;
     esac
     [ $# = 0 ] || { usage >&2; exit 2; }
     require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck
@@ -302,7 +302,7 @@ main() {
     rm -rf "$out"
     mkdir -p "$tree" || die "cannot write to $out"
     copy_source
-    all_jobs | awk -v when="$when" '$1 == "always" || $1 == when { print $2, $3, $4, $5 }' >"$out/jobs"
+    all_jobs | awk -v suite="$suite" '$1 == "always" || $1 == suite { print $2, $3, $4, $5 }' >"$out/jobs"
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
     trap terminate_lanes EXIT
@@ -312,7 +312,7 @@ main() {
     done
     wait "${lanes[@]}"
     trap - EXIT
-    report
+    print_report
 }
 
 main "$@"

@@ -11,5 +11,5 @@
   </parent>
   <artifactId>etcd-agent-systemd</artifactId>
   <name>etcd-agent: systemd</name>
-  <description>systemd from Java, by its own commands: units and the journal.</description>
+  <description>Java wrappers for systemctl and journalctl, and the unit files.</description>
 </project>

@@ -11,7 +11,7 @@
   </parent>
   <artifactId>etcd-agent-ctl</artifactId>
   <name>etcd-agent: etcd-agentctl</name>
-  <description>The command line.</description>
+  <description>The command-line client.</description>
 
   <dependencies>
     <dependency>

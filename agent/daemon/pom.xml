@@ -11,7 +11,7 @@
   </parent>
   <artifactId>etcd-agent-daemon</artifactId>
   <name>etcd-agent: daemon</name>
-  <description>The daemon beside an etcd member.</description>
+  <description>The daemon that runs next to each etcd member.</description>
 
   <dependencies>
     <dependency>
@@ -36,8 +36,8 @@
     <dependency>
       <groupId>io.etcd</groupId>
       <artifactId>jetcd-core</artifactId>
-      <!-- The agent uses jetcd's generated gRPC stubs on its own channels: jetcd's client has no deadlines, continues
-           canceled calls, and opens a new connection for every status request. Without the client, Vert.x, Failsafe
+      <!-- The agent uses jetcd's generated gRPC stubs on its own channels: jetcd's client has no deadlines, keeps
+           canceled calls running, and opens a new connection for every status request. Without the client, Vert.x, Failsafe
            and google.rpc are never loaded, which saves 8 MB per node. -->
       <exclusions>
         <exclusion>

@@ -11,10 +11,10 @@
   </parent>
   <artifactId>etcd-agent-datadir</artifactId>
   <name>etcd-agent: datadir</name>
-  <description>The files that etcd keeps, read without etcd: backend, write-ahead log, snapshots.</description>
+  <description>Offline readers for etcd's database file, WAL and snapshots.</description>
 
   <dependencies>
-    <!-- Nearly all that etcd writes is protobuf. The daemon has it for gRPC, so the packages ship it anyway. -->
+    <!-- etcd's file formats use protobuf, which the daemon already ships for gRPC. -->
     <dependency>
       <groupId>com.google.protobuf</groupId>
       <artifactId>protobuf-java</artifactId>
@@ -33,7 +33,7 @@
   <build>
     <plugins>
       <plugin>
-        <!-- Files of etcd's forms, for the tests of who shows them. -->
+        <!-- The tests of other modules reuse the data file fixtures. -->
         <artifactId>maven-jar-plugin</artifactId>
         <executions>
           <execution>

@@ -11,7 +11,7 @@
   </parent>
   <artifactId>etcd-agent-testkit</artifactId>
   <name>etcd-agent: testkit</name>
-  <description>Real clusters and agents, load, faults, and an observer: for tests, the quickstart and the benches.</description>
+  <description>Local clusters, workloads and fault injection for the tests, the quickstart and the benchmarks.</description>
 
   <dependencies>
     <dependency>
@@ -19,7 +19,7 @@
       <artifactId>etcd-agent-protocol</artifactId>
     </dependency>
     <dependency>
-      <!-- The generated stubs only, as in the daemon. -->
+      <!-- Only the generated gRPC stubs are used, as in the daemon. -->
       <groupId>io.etcd</groupId>
       <artifactId>jetcd-core</artifactId>
       <exclusions>

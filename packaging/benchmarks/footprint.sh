@@ -18,19 +18,19 @@ packaging/target unless --package names another one.
 END
 }
 
-# memory UNIT FIELD: prints a field of the main process's smaps_rollup in MiB, as the median over all hosts. The hosts'
-# disks are on tmpfs, so file pages count as private; only "Anonymous" reflects the process's own allocations.
-memory() {
+# memory_mib UNIT FIELD: prints a field of the main process's smaps_rollup in MiB, as the median over all hosts. The
+# hosts' disks are on tmpfs, so file pages count as private; only "Anonymous" reflects the process's own allocations.
+memory_mib() {
     local name
     for name in "${cluster_hosts[@]}"; do
         on_host "$name" sh -c "awk '/^$2:/ { print \$2 / 1024 }' /proc/\$(systemctl show -P MainPID $1)/smaps_rollup"
     done | median
 }
 
-# memory_rows WHEN
-memory_rows() {
-    row "memory $1, RSS" "$(memory etcd-agent Rss)" MiB 50 "etcd $(memory etcd Rss) MiB"
-    row "memory $1, anonymous" "$(memory etcd-agent Anonymous)" MiB 15 "etcd $(memory etcd Anonymous) MiB"
+# print_memory WHEN
+print_memory() {
+    print_row "memory $1, RSS" "$(memory_mib etcd-agent Rss)" MiB 50 "etcd $(memory_mib etcd Rss) MiB"
+    print_row "memory $1, anonymous" "$(memory_mib etcd-agent Anonymous)" MiB 15 "etcd $(memory_mib etcd Anonymous) MiB"
 }
 
 # Prints the unit's CPU time in nanoseconds, including child processes (systemctl, journalctl).
@@ -51,8 +51,8 @@ wall_time() {
         median
 }
 
-# row LABEL VALUE UNIT TARGET COMPARISON
-row() {
+# print_row LABEL VALUE UNIT TARGET COMPARISON
+print_row() {
     local verdict=''
     [ -z "$4" ] || verdict=$(compare_to_target "$2" "$4")
     printf '%-44s %10s %-5s %-30s %s\n' "$1" "$2" "$3" "$verdict" "$5"
@@ -61,7 +61,7 @@ row() {
 etcdctl_health='ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-host1.pem --key /etc/ssl/etcd/ssl/member-host1-key.pem endpoint health'
 
 main() {
-    local idle=600 package='' start_time agent etcd health
+    local idle=600 package='' start_time agent_cpu etcd_cpu etcdctl_millis
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -72,25 +72,25 @@ main() {
     done
     setup_cluster 3.4 debian 3
     agent_package=${package:-$agent_package}
-    scenario_install || die "the package does not work"
+    scenario_install || die "cannot install the package"
     log "idle for $idle s"
     start_time=$SECONDS
-    agent=$(cpu_nanos host1 etcd-agent)
-    etcd=$(cpu_nanos host1 etcd)
+    agent_cpu=$(cpu_nanos host1 etcd-agent)
+    etcd_cpu=$(cpu_nanos host1 etcd)
     sleep "$idle"
-    agent=$(awk -v n="$(($(cpu_nanos host1 etcd-agent) - agent))" -v s="$((SECONDS - start_time))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
-    etcd=$(awk -v n="$(($(cpu_nanos host1 etcd) - etcd))" -v s="$((SECONDS - start_time))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
-    row "idle CPU, percent of one core" "$agent" % 0.2 "etcd $etcd %"
-    memory_rows 'after idling'
+    agent_cpu=$(awk -v n="$(($(cpu_nanos host1 etcd-agent) - agent_cpu))" -v s="$((SECONDS - start_time))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
+    etcd_cpu=$(awk -v n="$(($(cpu_nanos host1 etcd) - etcd_cpu))" -v s="$((SECONDS - start_time))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
+    print_row "idle CPU, percent of one core" "$agent_cpu" % 0.2 "etcd $etcd_cpu %"
+    print_memory 'after idling'
     ctl host1 rolling-restart -y >/dev/null || die "the rolling restart failed"
-    memory_rows 'after a rolling restart'
-    row "exec to READY" "$(startup_time etcd-agent)" ms 100 ""
+    print_memory 'after a rolling restart'
+    print_row "exec to READY" "$(startup_time etcd-agent)" ms 100 ""
     await 60 cluster_is_idle || die "the cluster is not healthy and idle after the agent restarts: $output"
-    health=$(wall_time "$etcdctl_health")
-    row "etcd-agentctl health" "$(wall_time 'etcd-agentctl health')" ms "$health" "etcdctl endpoint health $health ms"
-    row "package" "$(awk -v b="$(stat -c %s "$agent_package")" 'BEGIN { printf "%.1f", b / 1e6 }')" MB 14 ""
+    etcdctl_millis=$(wall_time "$etcdctl_health")
+    print_row "etcd-agentctl health" "$(wall_time 'etcd-agentctl health')" ms "$etcdctl_millis" "etcdctl endpoint health $etcdctl_millis ms"
+    print_row "package" "$(awk -v b="$(stat -c %s "$agent_package")" 'BEGIN { printf "%.1f", b / 1e6 }')" MB 14 ""
     # shellcheck disable=SC2016 # expanded by dpkg-query
-    row "installed" "$(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-agent | awk '{ printf "%.1f", $1 / 1024 }')" MiB '' \
+    print_row "installed" "$(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-agent | awk '{ printf "%.1f", $1 / 1024 }')" MiB '' \
         "etcd-server $(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-server | awk '{ printf "%.1f", $1 / 1024 }') MiB"
 }
 

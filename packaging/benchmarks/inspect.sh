@@ -48,11 +48,11 @@ list_with_etcdctl() { etcdctl --command-timeout=120s get --prefix /inspect/ "$@"
 
 list_with_curl() { get_socket "/v1/keys?prefix=%2Finspect%2F$1"; }
 
-kib() { awk -v field="$1:" '$1 == field { print $2 }' "/proc/$agent/status"; }
+agent_memory_kib() { awk -v field="$1:" '$1 == field { print $2 }' "/proc/$agent_pid/status"; }
 
 # Samples the RSS, because the kernel's high-water mark would reflect the agent's startup.
 sample_memory() {
-    while kib VmRSS >>"$work/rss.kib"; do
+    while agent_memory_kib VmRSS >>"$work/rss.kib"; do
         sleep 0.05
     done
 }
@@ -62,16 +62,16 @@ sample_memory() {
 measure() {
     local name=$1 start_time
     shift
-    start_time=$(now)
+    start_time=$(now_nanos)
     "$@" >"$work/out"
-    echo $((($(now) - start_time) / 1000000)) >>"$work/$name.ms"
+    echo $((($(now_nanos) - start_time) / 1000000)) >>"$work/$name.ms"
     grep -c "${expected}" "$work/out" || true
 }
 
-median() { sort -n "$work/$1.ms" | awk '{ all[NR] = $1 } END { printf "%.2f", all[int((NR + 1) / 2)] / 1000 }'; }
+median() { sort -n "$work/$1.ms" | awk '{ samples[NR] = $1 } END { printf "%.2f", samples[int((NR + 1) / 2)] / 1000 }'; }
 
-# row NAME LABEL [BASELINE]
-row() {
+# print_row NAME LABEL [BASELINE]
+print_row() {
     printf '  %-42s %7s s' "$2" "$(median "$1")"
     [ -z "${3:-}" ] || awk -v value="$(median "$1")" -v baseline="$(median "$3")" \
         'BEGIN { printf "   %.2f x the speed of etcdctl: %s", baseline / value, (baseline / value >= 1 ? "target met" : "TARGET MISSED") }'
@@ -80,8 +80,8 @@ row() {
 
 check_count() { [ "$1" = "$keys" ] || die "$2 listed $1 of $keys keys"; }
 
-inspect_bench() {
-    local round before watcher
+benchmark_listing() {
+    local round initial_rss sampler_pid
     log "Writing $keys keys"
     start_members 1 --quota-backend-bytes=8000000000
     load_keys /inspect/ "$keys" 100
@@ -90,10 +90,10 @@ inspect_bench() {
         expected='^/inspect/'
         check_count "$(measure etcdctl-keys list_with_etcdctl --keys-only)" 'etcdctl get --keys-only'
         check_count "$(measure etcdctl-values list_with_etcdctl)" 'etcdctl get'
-        before=$(kib VmRSS)
+        initial_rss=$(agent_memory_kib VmRSS)
         sample_memory &
-        watcher=$!
-        pids+=("$watcher")
+        sampler_pid=$!
+        pids+=("$sampler_pid")
         expected='/inspect/'
         check_count "$(measure ctl-keys ctl keys /inspect/)" 'etcd-agentctl keys'
         check_count "$(measure ctl-keys-only ctl keys --keys-only /inspect/)" 'etcd-agentctl keys --keys-only'
@@ -101,27 +101,27 @@ inspect_bench() {
         check_count "$(measure curl-keys list_with_curl '')" 'curl'
         check_count "$(measure curl-keys-only list_with_curl '&keysOnly=true')" 'curl with keysOnly'
         check_count "$(measure curl-values list_with_curl '&valueBytes=1000')" 'curl with values'
-        kill "$watcher"
-        echo $(($(sort -n "$work/rss.kib" | tail -n 1) - before)) >>"$work/growth.kib"
+        kill "$sampler_pid"
+        echo $(($(sort -n "$work/rss.kib" | tail -n 1) - initial_rss)) >>"$work/growth.kib"
         rm "$work/rss.kib"
         expected='/inspect/'
         [ "$(measure tables ctl tables)" -ge 1 ] || die "etcd-agentctl tables did not list the keys"
     done
     echo "listing $keys keys with values of 100 bytes, etcd $(etcd_version "$etcd"), median of $rounds:"
-    row etcdctl-keys 'etcdctl get --prefix --keys-only'
-    row etcdctl-values 'etcdctl get --prefix'
-    row ctl-keys 'etcd-agentctl keys (with sizes)' etcdctl-keys
-    row ctl-keys-only 'etcd-agentctl keys --keys-only' etcdctl-keys
-    row curl-keys 'curl /v1/keys (with sizes)' etcdctl-keys
-    row curl-keys-only 'curl /v1/keys?keysOnly=true' etcdctl-keys
-    row curl-values 'curl /v1/keys?valueBytes=1000' etcdctl-values
-    row tables 'etcd-agentctl tables'
-    sort -n "$work/growth.kib" | awk -v base="$before" '{ max = $1 } END {
+    print_row etcdctl-keys 'etcdctl get --prefix --keys-only'
+    print_row etcdctl-values 'etcdctl get --prefix'
+    print_row ctl-keys 'etcd-agentctl keys (with sizes)' etcdctl-keys
+    print_row ctl-keys-only 'etcd-agentctl keys --keys-only' etcdctl-keys
+    print_row curl-keys 'curl /v1/keys (with sizes)' etcdctl-keys
+    print_row curl-keys-only 'curl /v1/keys?keysOnly=true' etcdctl-keys
+    print_row curl-values 'curl /v1/keys?valueBytes=1000' etcdctl-values
+    print_row tables 'etcd-agentctl tables'
+    sort -n "$work/growth.kib" | awk -v base="$initial_rss" '{ max = $1 } END {
         printf "  maximum RSS growth: %.1f MiB, from %.1f MiB: %s\n", max / 1024, base / 1024,
             (max <= 8192 ? "target met (8 MiB)" : "TARGET MISSED (8 MiB)") }'
 }
 
-file_bench() {
+benchmark_database_file() {
     local round file=$work/m1/member/snap/db
     log "Writing $file_keys more keys"
     load_keys /payload/ "$file_keys" 1000
@@ -129,13 +129,13 @@ file_bench() {
     wait "${pids[0]}" || true
     expected='/payload/'
     for ((round = 0; round < rounds; round++)); do
-        measure file-cat dd if="$file" of=/dev/null bs=1M status=none >/dev/null
+        measure file-read dd if="$file" of=/dev/null bs=1M status=none >/dev/null
         [ "$(measure file-tables "$ctl_program" db tables --file "$file")" -ge 1 ] || die "etcd-agentctl db tables did not list the keys"
     done
     echo "database file, $(($(stat -c %s "$file") / 1048576)) MiB, median of $rounds:"
-    row file-cat 'sequential read (dd bs=1M)'
-    row file-tables 'etcd-agentctl db tables'
-    awk -v value="$(median file-tables)" -v baseline="$(median file-cat)" 'BEGIN {
+    print_row file-read 'sequential read (dd bs=1M)'
+    print_row file-tables 'etcd-agentctl db tables'
+    awk -v value="$(median file-tables)" -v baseline="$(median file-read)" 'BEGIN {
         printf "  %.1f x the sequential read: %s\n", value / baseline, (value / baseline <= 2 ? "target met (2)" : "TARGET MISSED (2)") }'
 }
 
@@ -152,10 +152,10 @@ main() {
         esac
     done
     require flock curl openssl python3
-    [ -n "$etcd" ] || etcd=$(any_etcd)
+    [ -n "$etcd" ] || etcd=$(find_etcd)
     setup_fixture
-    inspect_bench
-    [ "$file_keys" = 0 ] || file_bench
+    benchmark_listing
+    [ "$file_keys" = 0 ] || benchmark_database_file
 }
 
 main "$@"

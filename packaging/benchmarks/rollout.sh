@@ -27,7 +27,7 @@ END
 
 variant_rollout() { ctl host1 rolling-restart -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1; }
 
-variant_idle() { sleep "$last_rollout"; }
+variant_idle() { sleep "$last_rollout_seconds"; }
 
 variant_loop() {
     local name
@@ -43,41 +43,41 @@ seconds_since() { awk -v from="$1" -v now="$EPOCHREALTIME" 'BEGIN { printf "%.2f
 
 # measure VARIANT: appends "SECONDS STALL-MS SECONDS-DOWN" to the variant's results.
 measure() {
-    local start_time duration stall down
+    local start_time duration stall downtime
     await 120 cluster_is_idle || die "the cluster is not healthy and idle: $(ctl host1 health 2>&1)"
     collect_report || die "the observer is not running"
     start_time=$EPOCHREALTIME
     "variant_$1" || die "$1 failed: $(cat "$hosts_work/variant.out")"
     duration=$(seconds_since "$start_time")
-    [ "$1" != rollout ] || last_rollout=$duration
+    [ "$1" != rollout ] || last_rollout_seconds=$duration
     collect_report || die "the observer is not running"
-    grep -qx 'lost 0' <<<"$report" || { lost=1; log "$report"; }
+    grep -qx 'lost 0' <<<"$report" || { writes_lost=1; log "$report"; }
     stall=$(sed -n 's/^stall \([0-9]*\) ms$/\1/p' <<<"$report")
-    down=$(awk '/^down / { sum += $7 - $4 } END { printf "%.2f", sum }' <<<"$report")
-    printf '%s %s %s\n' "$duration" "$stall" "$down" >>"$hosts_work/results-$1"
-    printf '%-10s %7s s   longest stall %5s ms   members down %6s s\n' "$1" "$duration" "$stall" "$down"
+    downtime=$(awk '/^down / { sum += $7 - $4 } END { printf "%.2f", sum }' <<<"$report")
+    printf '%s %s %s\n' "$duration" "$stall" "$downtime" >>"$hosts_work/results-$1"
+    printf '%-10s %7s s   longest stall %5s ms   members down %6s s\n' "$1" "$duration" "$stall" "$downtime"
 }
 
-recover() {
-    local broken start_time duration
+measure_recovery() {
+    local victim start_time duration
     await 120 cluster_is_idle || die "the cluster is not healthy and idle: $output"
-    broken=$(first_follower)
-    roll_back "$broken" || die "cannot roll back the disk"
+    victim=$(first_follower)
+    roll_back "$victim" || die "cannot roll back the disk"
     start_time=$EPOCHREALTIME
-    ctl "$broken" recover -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1 || die "the recovery failed: $(cat "$hosts_work/variant.out")"
+    ctl "$victim" recover -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1 || die "the recovery failed: $(cat "$hosts_work/variant.out")"
     duration=$(seconds_since "$start_time")
-    { is_healthy_voter "$broken" && hashes_are_equal; } || die "$broken is unhealthy or has different data"
+    { is_healthy_voter "$victim" && hashes_are_equal; } || die "$victim is unhealthy or has different data"
     # Otherwise the old data would fill the hosts' tmpfs.
     # shellcheck disable=SC2016 # expanded on the test host
-    on_host "$broken" sh -c 'rm -rf "$1"/member.removed-*; find /var/lib/etcd-agent -name "*.db" -delete' sh "$(data_directory)"
+    on_host "$victim" sh -c 'rm -rf "$1"/member.removed-*; find /var/lib/etcd-agent -name "*.db" -delete' sh "$(data_directory)"
     printf '%s\n' "$duration" >>"$hosts_work/results-recover"
-    printf '%-10s %7s s   %s\n' recover "$duration" "$broken"
+    printf '%-10s %7s s   %s\n' recover "$duration" "$victim"
 }
 
 # median_result VARIANT COLUMN: prints the median over all rounds.
 median_result() { awk -v column="$2" '{ print $column }' "$hosts_work/results-$1" | median; }
 
-table() {
+print_summary() {
     local variant
     printf '\n%-14s %10s %16s %16s\n' "median of $1" duration 'longest stall' 'members down'
     for variant in rollout idle loop; do
@@ -98,9 +98,9 @@ main() {
         esac
     done
     setup_cluster 3.4 debian 3
-    scenario_install || die "the package does not work"
+    scenario_install || die "cannot install the package"
     start_observer || die "cannot start the observer"
-    lost=0
+    writes_lost=0
     # Warm-up: the first rollout after the installation is slower.
     variant_rollout || die "the rollout failed: $(cat "$hosts_work/variant.out")"
     for ((round = 1; round <= rounds; round++)); do
@@ -108,11 +108,11 @@ main() {
         [ $((round % 2)) = 1 ] || variants=(loop rollout idle)
         for variant in "${variants[@]}"; do measure "$variant"; done
     done
-    table "$rounds"
-    for ((round = 1; round <= rounds; round++)); do recover; done
-    { collect_report && grep -qx 'lost 0' <<<"$report"; } || lost=1
+    print_summary "$rounds"
+    for ((round = 1; round <= rounds; round++)); do measure_recovery; done
+    { collect_report && grep -qx 'lost 0' <<<"$report"; } || writes_lost=1
     printf 'median of %s, recover %s s\n' "$rounds" "$(median_result recover 1)"
-    [ "$lost" = 0 ]
+    [ "$writes_lost" = 0 ]
 }
 
 main "$@"

@@ -8,89 +8,89 @@ umask 022
 . "$(dirname "$0")/../../setup.sh"
 
 package_version=$1
-time=$2
+timestamp=$2
 packaging=$root/packaging
 sources=$packaging/packages
 units=$root/systemd/src/main/units
 target=$packaging/target
 work=$target/packages
 tree=$work/tree
-home=$tree/usr/lib/etcd-agent
+lib_dir=$tree/usr/lib/etcd-agent
 
 # --- Binary --------------------------------------------------------------------------------------
 
 # The agent and etcd-agentctl are symlinks to one binary, whose shared libraries are next to it.
-put_program() {
-    bash "$sources/native/build.sh" "$target/image/lib" "$home"
-    chmod 0755 "$home" "$home/etcd-agent"
-    chmod 0644 "$home"/*.so
+install_binary() {
+    bash "$sources/native/build.sh" "$target/image/lib" "$lib_dir"
+    chmod 0755 "$lib_dir" "$lib_dir/etcd-agent"
+    chmod 0644 "$lib_dir"/*.so
     mkdir -p "$tree/usr/bin" "$tree/usr/sbin"
     ln -s ../lib/etcd-agent/etcd-agent "$tree/usr/bin/etcd-agentctl"
     ln -s ../lib/etcd-agent/etcd-agent "$tree/usr/sbin/etcd-agent"
-    put 0755 "$packaging/src/image/bin/etcd-health.sh" /usr/bin/etcd-health.sh
+    install_file 0755 "$packaging/src/image/bin/etcd-health.sh" /usr/bin/etcd-health.sh
 }
 
 # --- Units, configuration and documentation ------------------------------------------------------
 
-# put MODE FILE PATH
-put() {
+# install_file MODE FILE PATH
+install_file() {
     [ -e "$2" ] || die "$2 is missing"
     install -D -m "$1" "$2" "$tree$3"
 }
 
-put_units() {
+install_units() {
     local unit
     for unit in etcd-agent.service etcd-agent-rescue.service etcd-agent-rescue.timer etcd-agent-hook@.service \
         etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-reboot-lock.service \
         etcd.service.d/etcd-agent.conf; do
-        put 0644 "$units/$unit" "/usr/lib/systemd/system/$unit"
+        install_file 0644 "$units/$unit" "/usr/lib/systemd/system/$unit"
     done
-    put 0644 "$units/etcd-agent.sysusers" /usr/lib/sysusers.d/etcd-agent.conf
-    put 0644 "$units/etcd-agent.tmpfiles" /usr/lib/tmpfiles.d/etcd-agent.conf
-    put 0755 "$units/etcd-agent-adapt" /usr/lib/etcd-agent/etcd-agent-adapt
-    put 0644 "$sources/default/etcd-agent" /etc/default/etcd-agent
-    put 0644 "$sources/hooks.d/README" /etc/etcd-agent/hooks.d/README
-    put 0644 "$sources/backup.d/README" /etc/etcd-agent/backup.d/README
-    put 0755 "$sources/backup.d/rehearsal" /etc/etcd-agent/backup.d/rehearsal
+    install_file 0644 "$units/etcd-agent.sysusers" /usr/lib/sysusers.d/etcd-agent.conf
+    install_file 0644 "$units/etcd-agent.tmpfiles" /usr/lib/tmpfiles.d/etcd-agent.conf
+    install_file 0755 "$units/etcd-agent-adapt" /usr/lib/etcd-agent/etcd-agent-adapt
+    install_file 0644 "$sources/default/etcd-agent" /etc/default/etcd-agent
+    install_file 0644 "$sources/hooks.d/README" /etc/etcd-agent/hooks.d/README
+    install_file 0644 "$sources/backup.d/README" /etc/etcd-agent/backup.d/README
+    install_file 0755 "$sources/backup.d/rehearsal" /etc/etcd-agent/backup.d/rehearsal
 }
 
-put_documents() {
-    put 0644 "$sources/lintian/etcd-agent" /usr/share/lintian/overrides/etcd-agent
-    put 0644 "$sources/doc/copyright" /usr/share/doc/etcd-agent/copyright
-    sed -e "s/@VERSION@/$package_version/" -e "s/@DATE@/$(date -u -R -d "$time")/" "$sources/doc/changelog" |
+install_docs() {
+    install_file 0644 "$sources/lintian/etcd-agent" /usr/share/lintian/overrides/etcd-agent
+    install_file 0644 "$sources/doc/copyright" /usr/share/doc/etcd-agent/copyright
+    sed -e "s/@VERSION@/$package_version/" -e "s/@DATE@/$(date -u -R -d "$timestamp")/" "$sources/doc/changelog" |
         gzip -9n >"$work/changelog.gz"
-    put 0644 "$work/changelog.gz" /usr/share/doc/etcd-agent/changelog.gz
-    put 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
-    put 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
-    put 0644 "$sources/hooks.d/upgrade-etcd" /usr/share/doc/etcd-agent/examples/upgrade-etcd
-    put 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
+    install_file 0644 "$work/changelog.gz" /usr/share/doc/etcd-agent/changelog.gz
+    install_file 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
+    install_file 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
+    install_file 0644 "$sources/hooks.d/upgrade-etcd" /usr/share/doc/etcd-agent/examples/upgrade-etcd
+    install_file 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
 }
 
 # Files for the Prometheus and Grafana servers.
-put_monitoring() {
+install_monitoring() {
     local file
     for file in etcd-agent.rules.yml etcd-agent.dashboard.json prometheus.yml; do
-        put 0644 "$sources/prometheus/$file" "/usr/share/etcd-agent/prometheus/$file"
+        install_file 0644 "$sources/prometheus/$file" "/usr/share/etcd-agent/prometheus/$file"
     done
 }
 
-put_completion() {
-    local bash=$tree/usr/share/bash-completion/completions/etcd-agentctl
-    mkdir -p "${bash%/*}"
-    "$tree/usr/bin/etcd-agentctl" completion | sed 1d >"$bash"
+install_completion() {
+    local file=$tree/usr/share/bash-completion/completions/etcd-agentctl
+    mkdir -p "${file%/*}"
+    "$tree/usr/bin/etcd-agentctl" completion | sed 1d >"$file"
 }
 
 # Most of the man pages' content is generated from the binary, so that it cannot go out of date.
-put_man_pages() {
-    print_commands | put_man_page etcd-agentctl.1
-    print_settings | put_man_page etcd-agent.8
-    print_metrics | put_man_page etcd-agent-metrics.7
+install_man_pages() {
+    print_commands | install_man_page etcd-agentctl.1
+    print_settings | install_man_page etcd-agent.8
+    print_metrics | install_man_page etcd-agent-metrics.7
     zgrep -q '^[.]Ss rollout watch' "$tree/usr/share/man/man1/etcd-agentctl.1.gz" || die "etcd-agentctl(1) is missing commands"
     ln -s etcd-agentctl.1.gz "$tree/usr/share/man/man1/etcd-health.sh.1.gz"
 }
 
-# put_man_page PAGE: replaces each @HELP@ line in the page with the next paragraph of standard input.
-put_man_page() {
+# install_man_page PAGE: replaces each @HELP@ line in the page with the next paragraph of standard input.
+install_man_page() {
     local directory=$tree/usr/share/man/man${1##*.}
     mkdir -p "$directory"
     awk '/@HELP@/ {
@@ -100,14 +100,14 @@ put_man_page() {
         }
         { print }
         END { if ((getline <"-") > 0) exit 1 }' "$sources/man/$1" | gzip -9n >"$directory/$1.gz" ||
-        die "$1 needs one line with @HELP@ for each part of the help"
+        die "$1 must have one @HELP@ line for each section of the help output"
 }
 
 # print_commands [COMMAND…]: prints the help of an etcd-agentctl command and, recursively, of its subcommands.
 print_commands() {
     local help name
     help=$("$tree/usr/bin/etcd-agentctl" "$@" --help)
-    as_mdoc <<<"$help" | awk -f "$sources/build/help.awk"
+    escape_mdoc <<<"$help" | awk -f "$sources/build/help.awk"
     while read -r name; do
         print_commands "$@" "$name"
     done < <(sed -n 's/^  \([a-z][a-z-]*\)  .*/\1/p' <<<"$help")
@@ -115,7 +115,7 @@ print_commands() {
 
 # In the agent's help, each setting has three lines: name, description and default.
 print_settings() {
-    "$tree/usr/sbin/etcd-agent" --help | as_mdoc |
+    "$tree/usr/sbin/etcd-agent" --help | escape_mdoc |
         sed -n '/^  [^ ]*ETCD_AGENT_/ { s/^  /.It Ev /p; n; s/^ *//p; n; /Default: none$/d; s/^ */.br\n/p }'
 }
 
@@ -128,45 +128,45 @@ print_metrics() {
 
 # Escapes text for mdoc(7). Disables hyphenation of options and settings, and keeps ASCII dashes and quotes, so that
 # commands can be copied.
-as_mdoc() {
+escape_mdoc() {
     sed -e 's/\\/\\e/g' -e 's/[^ ]*[-_][^ ]*/\\%&/g' -e 's/-/\\-/g' -e "s/'/\\\\(aq/g" -e 's/\(^\| \)[.]/\1\\\&./g'
 }
 
 # --- Debian control files --------------------------------------------------------------------------
 
-put_control() {
+install_control() {
     rm -rf "$work/deb"
     mkdir -p "$work/deb"
     cp "$sources"/deb/* "$work/deb"
-    sed -i -e "s/@VERSION@/$package_version/" -e "s/@LIBRARIES@/$(libraries)/" "$work/deb/control"
+    sed -i -e "s/@VERSION@/$package_version/" -e "s/@LIBRARIES@/$(print_dependencies)/" "$work/deb/control"
 }
 
 # Prints the package dependencies of the native code, derived from its linked library names and symbol versions.
-libraries() {
+print_dependencies() {
     local glibc
-    glibc=$(grep -aoh 'GLIBC_2[.][0-9]*' "$home"/etcd-agent "$home"/*.so | sort -Vu | tail -n 1)
+    glibc=$(grep -aoh 'GLIBC_2[.][0-9]*' "$lib_dir"/etcd-agent "$lib_dir"/*.so | sort -Vu | tail -n 1)
     printf 'libc6 (>= %s)' "${glibc#GLIBC_}"
     ! links_against libz.so.1 || printf ', zlib1g'
     ! links_against libstdc++.so.6 || printf ', libstdc++6'
 }
 
-links_against() { grep -aqF "$1" "$home"/etcd-agent "$home"/*.so; }
+links_against() { grep -aqF "$1" "$lib_dir"/etcd-agent "$lib_dir"/*.so; }
 
 # -------------------------------------------------------------------------------------------------
 
 main() {
     rm -rf "$tree"
     mkdir -p "$tree/usr/lib"
-    put_program
-    put_units
-    put_documents
-    put_man_pages
-    put_monitoring
-    put_completion
-    put_control
-    find "$tree" -exec touch -h -d "$time" {} +
+    install_binary
+    install_units
+    install_docs
+    install_man_pages
+    install_monitoring
+    install_completion
+    install_control
+    find "$tree" -exec touch -h -d "$timestamp" {} +
     find "$tree" -type d -exec chmod 0755 {} +
-    tar --sort=name --format=gnu --owner=0 --group=0 --numeric-owner --mtime="$time" -C "$tree" -cf "$work/tree.tar" ./etc ./usr
+    tar --sort=name --format=gnu --owner=0 --group=0 --numeric-owner --mtime="$timestamp" -C "$tree" -cf "$work/tree.tar" ./etc ./usr
     log "package tree: $(du -sm "$tree" | cut -f1) MB"
 }
 

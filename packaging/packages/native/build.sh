@@ -25,21 +25,21 @@ main() {
     # In a subshell, because require exits if apt does not have this JDK (Debian 12), and the message below is more
     # helpful.
     (require "jdk-$jdk_version") || true
-    jdk=$(jdks | sed -n "s/^$jdk_version //p" | head -n 1)
+    jdk=$(list_jdks | sed -n "s/^$jdk_version //p" | head -n 1)
     [ -n "$jdk" ] || die "JDK $jdk_version is required to build the native binary (Debian 13: openjdk-$jdk_version-jdk-headless; or Temurin)"
     require mvn cc strip unzip
-    local cached
-    cached=$cache/native/$(build_inputs | sha256sum | cut -c 1-32)
-    if [ ! -d "$cached" ]; then
+    local cache_entry
+    cache_entry=$cache/native/$(build_inputs | sha256sum | cut -c 1-32)
+    if [ ! -d "$cache_entry" ]; then
         mkdir -p "$cache/native"
         (
             flock 9
-            [ -d "$cached" ] || compile "$cached"
+            [ -d "$cache_entry" ] || compile "$cache_entry"
         ) 9>"$cache/native/lock"
     fi
     rm -rf "$2"
-    cp -r "$cached" "$2"
-    touch "$cached"
+    cp -r "$cache_entry" "$2"
+    touch "$cache_entry"
 }
 
 # Prints all inputs of the build, for the cache key.
@@ -122,33 +122,33 @@ builder_options() {
 # GraalVM has static versions of the JDK's native libraries. Other JDKs have only shared libraries, which call into
 # libjvm.so. These are shipped unchanged, together with a stub libjvm.so.
 build_jvm_stubs() {
-    local cpu library libraries=$work/c
+    local cpu library c_dir=$work/c
     for library in "${jdk_libraries[@]}"; do cp "$jdk/lib/lib$library.so" "$work/out"; done
     {
         printf '#include <stdio.h>\n#include <stdlib.h>\n'
         printf 'static void missing(const char *name) { fprintf(stderr, "%%s: not implemented in the native binary\\n", name); abort(); }\n'
         nm -D --undefined-only "$work"/out/*.so | awk '$1 == "U" && /JVM_/ { sub(/@.*/, "", $2); print $2 }' | sort -u |
             grep -vxFf <(grep -o 'JVM_[A-Za-z]*' "$here/jvm.c") | sed 's/.*/void &(void) { missing("&"); }/'
-    } >"$libraries/missing.c"
-    printf 'SUNWprivate_1.1 { global: JVM_*; jio_*; local: *; };\n' >"$libraries/jvm.map"
-    cc -O2 -fPIC -shared -s -Wl,-soname,libjvm.so -Wl,--version-script="$libraries/jvm.map" -o "$work/out/libjvm.so" "$here/jvm.c" "$libraries/missing.c"
+    } >"$c_dir/missing.c"
+    printf 'SUNWprivate_1.1 { global: JVM_*; jio_*; local: *; };\n' >"$c_dir/jvm.map"
+    cc -O2 -fPIC -shared -s -Wl,-soname,libjvm.so -Wl,--version-script="$c_dir/jvm.map" -o "$work/out/libjvm.so" "$here/jvm.c" "$c_dir/missing.c"
     # The builder reads these headers for every supported architecture. They mirror its Java declarations.
-    mkdir "$libraries/include"
+    mkdir "$c_dir/include"
     for cpu in amd64.AMD64 aarch64.AArch64 riscv64.RISCV64; do
         {
             echo 'typedef struct {'
             "$jdk/bin/javap" -cp "$work/builder/svm-$builder_version.jar" "com.oracle.svm.core.${cpu}LibCHelper\$CPUFeatures" |
                 sed -n 's/.* boolean \(f[^(]*\)();/char \1;/p'
             echo '} CPUFeatures;'
-        } >"$libraries/include/${cpu%.*}cpufeatures.h"
+        } >"$c_dir/include/${cpu%.*}cpufeatures.h"
     done
-    cc -O2 -fPIC -I"$here/include" -I"$libraries/include" -c "$here/image.c" -o "$libraries/image.o"
-    ar rcs "$libraries/liblibchelper.a" "$libraries/image.o"
+    cc -O2 -fPIC -I"$here/include" -I"$c_dir/include" -c "$here/image.c" -o "$c_dir/image.o"
+    ar rcs "$c_dir/liblibchelper.a" "$c_dir/image.o"
     # Empty, because liblibchelper.a has all functions.
-    ar rcs "$libraries/libjvm.a"
+    ar rcs "$c_dir/libjvm.a"
     for library in "${jdk_libraries[@]}" "${builder_libraries[@]}"; do
-        cc -O2 -fPIC -I"$jdk/include" -I"$jdk/include/linux" -DLIBRARY="$library" -c "$here/onload.c" -o "$libraries/$library.o"
-        ar rcs "$libraries/lib$library.a" "$libraries/$library.o"
+        cc -O2 -fPIC -I"$jdk/include" -I"$jdk/include/linux" -DLIBRARY="$library" -c "$here/onload.c" -o "$c_dir/$library.o"
+        ar rcs "$c_dir/lib$library.a" "$c_dir/$library.o"
     done
 }
 
@@ -162,16 +162,16 @@ compile_java() {
 }
 
 run_builder() {
-    local linked library
-    linked=("-H:NativeLinkerOption=-Wl,-rpath,\$ORIGIN" "-H:NativeLinkerOption=$work/out/libjvm.so")
-    for library in "${jdk_libraries[@]}"; do linked+=("-H:NativeLinkerOption=$work/out/lib$library.so"); done
+    local linker_options library
+    linker_options=("-H:NativeLinkerOption=-Wl,-rpath,\$ORIGIN" "-H:NativeLinkerOption=$work/out/libjvm.so")
+    for library in "${jdk_libraries[@]}"; do linker_options+=("-H:NativeLinkerOption=$work/out/lib$library.so"); done
     # The JDK's patch release may differ from the builder's.
     # shellcheck disable=SC2046 # split into options
     JVMCI_VERSION_CHECK=ignore "$jdk/bin/java" @"$work/builder.options" \
         --module org.graalvm.nativeimage.builder/com.oracle.svm.hosted.NativeImageGeneratorRunner \
         -imagecp "$work/classes:$class_path" -H:Class=Program -H:Name=etcd-agent -H:Path="$work/out" -H:TempDirectory="$work/tmp" \
         -H:CLibraryPath="$work/c,$here" -H:ImageBuildID=00000000-0000-4000-8000-000000000000 \
-        -H:FallbackThreshold=0 -H:+UnlockExperimentalVMOptions "${linked[@]}" \
+        -H:FallbackThreshold=0 -H:+UnlockExperimentalVMOptions "${linker_options[@]}" \
         -H:Features="Program\$Reflection" -H:Optimize=s -H:MicroArchitecture=compatibility -H:-UseContainerSupport -H:-ParseRuntimeOptions \
         -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(library_options)
 }

@@ -67,22 +67,22 @@ void codeSynchronization_clearCache(long start, long size) {}
 
 // CSunMiscSignal: the handler counts signals. A Java thread waits on the semaphore and then polls the counters.
 static sem_t signal_semaphore;
-static atomic_int opened;
+static atomic_int is_open;
 static atomic_long counts[NSIG];
 
 static void count_signal(int number) {
-    int error = errno;
+    int saved_errno = errno;
     atomic_fetch_add(&counts[number], 1);
     sem_post(&signal_semaphore);
-    errno = error;
+    errno = saved_errno;
 }
 int cSunMiscSignal_open(void) {
-    if (atomic_exchange(&opened, 1)) return 1;
+    if (atomic_exchange(&is_open, 1)) return 1;
     return sem_init(&signal_semaphore, 0, 0) ? -1 : 0;
 }
 int cSunMiscSignal_close(void) {
     sem_destroy(&signal_semaphore);
-    atomic_store(&opened, 0);
+    atomic_store(&is_open, 0);
     return 0;
 }
 int cSunMiscSignal_awaitSemaphore(void) { return sem_wait(&signal_semaphore) && errno != EINTR ? -1 : 0; }
@@ -105,7 +105,7 @@ int fprintfSD(FILE *file, const char *format, char *text, int number) { return f
 
 // Program: releases the read-only pages of the binary and its libraries that were loaded during startup. Pages that are
 // needed again are faulted in from the page cache.
-static int release(struct dl_phdr_info *object, size_t size, void *unused) {
+static int release_object_pages(struct dl_phdr_info *object, size_t size, void *unused) {
     uintptr_t page = sysconf(_SC_PAGESIZE);
     for (int i = 0; i < object->dlpi_phnum; i++) {
         const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
@@ -115,4 +115,4 @@ static int release(struct dl_phdr_info *object, size_t size, void *unused) {
     }
     return 0;
 }
-void releaseFilePages(void) { dl_iterate_phdr(release, 0); }
+void releaseFilePages(void) { dl_iterate_phdr(release_object_pages, 0); }

@@ -23,11 +23,11 @@ api() { curl -s --max-time 20 --unix-socket "/proc/$(host_init_pid "$1")/root/ru
 
 # exits_with STATUS COMMAND…: fails unless the command exits with STATUS. Stores its output in $output.
 exits_with() {
-    local wanted=$1 status
+    local expected=$1 status
     shift
     output=$("$@" 2>&1)
     status=$?
-    [ "$status" = "$wanted" ] || fail "expected exit status $wanted, got $status: $* $(printf '\n%s' "$output")"
+    [ "$status" = "$expected" ] || fail "expected exit status $expected, got $status: $* $(printf '\n%s' "$output")"
 }
 
 output_contains() { grep -qF -- "$1" <<<"$output" || fail "the output does not contain '$1': $output"; }

@@ -301,7 +301,7 @@ END
 all_cases() { sed -n 's/^case_\([a-z0-9_]*\)() {$/\1/p' "$0"; }
 
 main() {
-    local names name failures=0 started=$SECONDS
+    local names name failures=0 start_time=$SECONDS
     case ${1:-} in
         --help | -h) usage; exit 0 ;;
         --list) all_cases; exit 0 ;;
@@ -316,7 +316,7 @@ main() {
         "case_$name"
         host_destroy host1
     done
-    printf '\n%s cases, %s failed, %s s\n' "${#names[@]}" "$failures" "$((SECONDS - started))"
+    printf '\n%s cases, %s failed, %s s\n' "${#names[@]}" "$failures" "$((SECONDS - start_time))"
     [ "$failures" = 0 ]
 }
 

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 static time_t offset_seconds(void) {
-    int error = errno;
+    int saved_errno = errno;
     time_t seconds = access("/run/clock-jump", F_OK) == 0 ? 3600 : 0;
-    errno = error;
+    errno = saved_errno;
     return seconds;
 }
 

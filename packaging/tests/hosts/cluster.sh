@@ -21,15 +21,15 @@ cluster_create() {
 
 # The CA is created only once, so that running clients also trust recreated hosts.
 create_ca() {
-    ca_directory=$hosts_work/authority
+    ca_directory=$hosts_work/ca
     [ ! -e "$ca_directory/ca.pem" ] || return 0
     mkdir -p "$ca_directory"
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=etcd-ca \
         -keyout "$ca_directory/ca-key.pem" -out "$ca_directory/ca.pem" 2>/dev/null
-    sign_certificate outside "DNS:outside"
+    sign_certificate client "DNS:client"
 }
 
-# sign_certificate NAME ALTERNATIVE-NAMES: creates NAME.pem and NAME-key.pem, for servers and clients.
+# sign_certificate NAME SANS: creates NAME.pem and NAME-key.pem, for servers and clients.
 sign_certificate() {
     openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj "/CN=$1" \
         -keyout "$ca_directory/$1-key.pem" 2>/dev/null |
@@ -138,7 +138,7 @@ etcdctl_on() {
     local name=$1
     shift
     run_on_bridge env ETCDCTL_API=3 "$client_etcdctl" --endpoints "https://$(host_address "$name"):2379" \
-        --cacert "$ca_directory/ca.pem" --cert "$ca_directory/outside.pem" --key "$ca_directory/outside-key.pem" \
+        --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" --key "$ca_directory/client-key.pem" \
         --dial-timeout 2s --command-timeout 4s "$@"
 }
 

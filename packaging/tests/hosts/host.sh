@@ -7,7 +7,7 @@
 hosts_setup() {
     run_id=$(printf '%05x' $$)
     hosts_work=$(mktemp -d /var/tmp/etcd-agent-hosts.XXXXXX)
-    bridge_netns=ea-$run_id-hub
+    bridge_netns=ea-$run_id-bridge
     trap hosts_teardown EXIT
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
@@ -34,13 +34,13 @@ hosts_teardown() {
 # run_with_timeout SECONDS COMMAND…: runs the command in its own process group, and kills the group on timeout. Hosts
 # that the command boots are not in that group.
 run_with_timeout() {
-    local limit=$1 status=0
+    local timeout=$1 status=0
     shift
     set -m
     (set +m; "$@") </dev/null &
     timeout_pid=$!
     set +m
-    await "$limit" has_exited "$timeout_pid" || { log "    timed out after $limit s: $*"; status=1; }
+    await "$timeout" has_exited "$timeout_pid" || { log "    timed out after $timeout s: $*"; status=1; }
     kill -KILL -- "-$timeout_pid" 2>/dev/null
     wait "$timeout_pid" 2>/dev/null || status=1
     timeout_pid=
@@ -70,7 +70,7 @@ host_create() {
     ip -n "$bridge_netns" link set "$name" up
 }
 
-# Destroys a host and its disk.
+# Destroys a host, including its disk.
 host_destroy() {
     host_crash "$1" 2>/dev/null
     # Deleting the namespace removes the link asynchronously, which would keep the next host from reusing its name.
@@ -94,15 +94,15 @@ host_boot() {
 # host_start NAME: returns when the host's init process is running. CAP_NET_ADMIN is needed to bring up loopback in
 # units with PrivateNetwork=.
 host_start() {
-    local name=$1 directory=$hosts_work/$1 machine
+    local name=$1 directory=$hosts_work/$1 nspawn_pid
     rm -f "$directory/init"
     exec_in_cgroup "$name" env SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 setsid systemd-nspawn -q --register=no --keep-unit -b -D "$directory/root" \
         --machine="ea-$run_id-$name" --hostname="$name" --network-namespace-path="/run/netns/ea-$run_id-$name" \
         --capability=CAP_NET_ADMIN \
         </dev/null >>"$directory/console" 2>&1 8>&- 9>&- &
-    machine=$!
-    printf '%s\n' "$machine" >"$directory/nspawn"
-    await 30 record_init_pid "$name" "$machine" || { tail -n 20 "$directory/console" >&2; return 1; }
+    nspawn_pid=$!
+    printf '%s\n' "$nspawn_pid" >"$directory/nspawn"
+    await 30 record_init_pid "$name" "$nspawn_pid" || { tail -n 20 "$directory/console" >&2; return 1; }
 }
 
 # exec_in_cgroup NAME COMMAND…: runs the command in the host's cgroup. Otherwise all hosts would share one cgroup tree
@@ -137,11 +137,11 @@ host_init_pid() { cat "$hosts_work/$1/init"; }
 
 # Simulates a power failure: kills all processes of the host at once and keeps its disk.
 host_crash() {
-    local directory=$hosts_work/$1 machine
+    local directory=$hosts_work/$1 nspawn_pid
     [ -f "$directory/init" ] || return 0
-    machine=$(cat "$directory/nspawn")
+    nspawn_pid=$(cat "$directory/nspawn")
     kill -KILL "$(host_init_pid "$1")" 2>/dev/null
-    await 30 has_exited "$machine"
+    await 30 has_exited "$nspawn_pid"
     rm -f "$directory/init"
 }
 

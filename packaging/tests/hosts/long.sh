@@ -3,7 +3,7 @@
 # shellcheck disable=SC2034,SC2046,SC2086,SC2154 # variables are shared with test.sh; lease lists are split intentionally
 
 scenario_rollout_pauses_on_start_failure() {
-    local follower leader started=$SECONDS
+    local follower leader start_time=$SECONDS
     follower=$(first_follower)
     leader=$(leader_host)
     expected_down=("$follower")
@@ -11,7 +11,7 @@ scenario_rollout_pauses_on_start_failure() {
     assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
     assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
         assert output_contains unit-active && assert output_contains banana && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused &&
-        assert test $((SECONDS - started)) -lt 60 || return 1
+        assert test $((SECONDS - start_time)) -lt 60 || return 1
     # The agent keeps retrying, so fixing the cause is enough.
     assert on_host "$follower" sed -i /banana/d "$(settings_file)" && assert await 90 ctl "$leader" gates >"$hosts_work/gates.out" &&
         assert exits_with 0 ctl "$leader" rollout abort && assert for_each_host remove_hook break
@@ -57,20 +57,20 @@ scenario_incompatible_version_blocks_start() {
     expected_down=(host3)
     incompatible=$(etcd_directory 3.6 || etcd_directory 3.3) || fail "neither etcd 3.6 nor 3.3 is available" || return 1
     assert install -D -m 0755 "$incompatible/etcd" "$(host_root host3)/opt/incompatible/etcd" && assert on_host host3 cp /usr/bin/etcd /opt/incompatible/old &&
-        assert install_hook skip 'exec install /opt/incompatible/etcd /usr/bin/etcd' host3 || return 1
-    assert exits_with 1 ctl host3 restart --hook skip && assert output_contains 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' &&
+        assert install_hook swap-binary 'exec install /opt/incompatible/etcd /usr/bin/etcd' host3 || return 1
+    assert exits_with 1 ctl host3 restart --hook swap-binary && assert output_contains 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' &&
         assert exits_with 3 on_host host3 systemctl is-active etcd && assert on_host host3 install /opt/incompatible/old /usr/bin/etcd &&
-        assert exits_with 0 ctl host3 start --settle 0 && assert remove_hook skip host3 && assert on_host host3 rm -r /opt/incompatible
+        assert exits_with 0 ctl host3 start --settle 0 && assert remove_hook swap-binary host3 && assert on_host host3 rm -r /opt/incompatible
 }
 
 # The sandbox has the old directory bind-mounted, so the agent must restart to get write access to the new one.
 scenario_data_directory_replaced() {
-    local before
+    local old_pid
     expected_down=(host2)
-    before=$(main_pid host2 etcd-agent)
+    old_pid=$(main_pid host2 etcd-agent)
     assert on_host host2 systemctl stop etcd &&
         assert on_host host2 sh -c 'cd /var/lib && cp -a etcd etcd.copy && rm -rf etcd && mv etcd.copy etcd' &&
-        assert await 60 agent_was_restarted host2 "$before" && assert on_host host2 systemctl start etcd && assert await_idle_cluster || return 1
+        assert await 60 agent_was_restarted host2 "$old_pid" && assert on_host host2 systemctl start etcd && assert await_idle_cluster || return 1
     # The refusal must be due to the live member, not the directory.
     assert exits_with 3 ctl host2 recover --dry-run && assert output_contains 'FAIL member-dead' && assert output_contains 'ok   data-directory'
 }
@@ -86,30 +86,30 @@ scenario_clock_jump_during_restart() {
         assert restart_until_breakpoint host3 hook && assert on_host host3 "$change" /run/clock-jump && assert clear_breakpoint host3 || return 1
         wait_for_background
         [ "$exit_status" = 0 ] || fail "the restart exited with $exit_status: $output" || return 1
-        assert clock_jumped "$change" || return 1
+        assert verify_clock_jump "$change" || return 1
     done
     assert restart_agent_with host3
 }
 
 # Clients cannot exhaust the agent's heap, so this limits its address space and then makes it read a large value.
 scenario_agent_out_of_memory_during_restart() {
-    local before
+    local old_pid
     expected_down=(host1)
     assert restart_until_breakpoint host1 hook || return 1
-    before=$(main_pid host1 etcd-agent)
+    old_pid=$(main_pid host1 etcd-agent)
     head -c 1000000 /dev/zero | etcdctl_long host2 put large >/dev/null || return 1
-    assert as_etcd prlimit --pid "$before" --as=1 || return 1
+    assert as_etcd prlimit --pid "$old_pid" --as=1 || return 1
     api host1 '/v1/keys/large?valueBytes=1000000' >/dev/null
-    assert await 60 agent_was_restarted host1 "$before" || return 1
+    assert await 60 agent_was_restarted host1 "$old_pid" || return 1
     assert on_host host1 sh -c 'journalctl -u etcd-agent -n 200 --no-pager | grep -q OutOfMemoryError' || return 1
     etcdctl_long host2 del large >/dev/null
     clear_breakpoint host1
     wait_for_background
 }
 
-# clock_jumped touch|rm: checks the timestamps of the last operation, which started before the jump and finished after
-# it.
-clock_jumped() {
+# verify_clock_jump touch|rm: checks the timestamps of the last operation, which started before the jump and finished
+# after it.
+verify_clock_jump() {
     local start finish
     read -r start finish < <(api host3 /v1/operations | sed -n 's/^[^]]*"startedAt":"\([^"]*\)","endedAt":"\([^"]*\)".*/\1 \2/p')
     case $1 in
@@ -119,31 +119,31 @@ clock_jumped() {
 }
 
 scenario_recover_resumes_after_host_crash() {
-    local broken leader
-    broken=$(first_follower)
-    expected_down=("$broken")
-    assert roll_back "$broken" && assert install_breakpoints "$broken" && assert set_breakpoint "$broken" start || return 1
-    run_in_background ctl "$broken" recover -y --reason 'host crash test'
+    local victim leader
+    victim=$(first_follower)
+    expected_down=("$victim")
+    assert roll_back "$victim" && assert install_breakpoints "$victim" && assert set_breakpoint "$victim" start || return 1
+    run_in_background ctl "$victim" recover -y --reason 'host crash test'
     # etcd is about to start without data.
-    assert await 60 on_host "$broken" test -s "$join_file" && assert await 60 is_at_breakpoint "$broken" || return 1
-    host_crash "$broken"
+    assert await 60 on_host "$victim" test -s "$join_file" && assert await 60 is_at_breakpoint "$victim" || return 1
+    host_crash "$victim"
     wait_for_background
     leader=$(leader_host)
     revoke_leases "$leader" $(lock_leases "$leader")
     assert exits_with 3 ctl "$leader" restart && assert output_contains no-other-disruption || return 1
     # The recovery resumes automatically.
-    assert host_boot "$broken" && assert await_idle_cluster && assert is_healthy_voter "$broken" && assert join_file_is_empty "$broken" && assert hashes_are_equal
+    assert host_boot "$victim" && assert await_idle_cluster && assert is_healthy_voter "$victim" && assert join_file_is_empty "$victim" && assert hashes_are_equal
 }
 
 scenario_rolling_reboot_under_load() {
-    local before
+    local old_boot_ids
     expected_down=("${cluster_hosts[@]}")
     assert exits_with 2 ctl host1 restart --reboot && assert output_contains 'run as root: install' && assert for_each_host install_reboot_hook &&
         assert exits_with 0 ctl host1 restart --reboot --if-required && assert output_contains 'no reboot is required' || return 1
-    before=$(boot_ids)
+    old_boot_ids=$(boot_ids)
     assert exits_with 0 ctl host1 rolling-restart -y --reboot --detach --settle 0 --reason 'new kernel' && assert for_each_host complete_reboot &&
         assert await 120 rollout_is host1 succeeded && assert for_each_host remove_reboot_hook || return 1
-    assert boot_ids_changed "$before"
+    assert boot_ids_changed "$old_boot_ids"
 }
 
 # If the host comes back without the agent's checkpoint, the agent cannot determine whether it rebooted. That must not
@@ -167,12 +167,12 @@ hook_result_is_unknown() { api "$1" /v1/rollouts/current | grep -q 'The result o
 
 # unattended-upgrades can reboot several hosts at the same time. The second host must wait while the first is down.
 scenario_reboot_lock_serializes_reboots() {
-    local before cluster_hosts=(host1 host2)
+    local old_boot_ids cluster_hosts=(host1 host2)
     expected_down=("${cluster_hosts[@]}")
-    before=$(boot_ids)
+    old_boot_ids=$(boot_ids)
     assert for_each_host enable_reboot_lock && assert for_each_host reboot_host && assert for_each_host complete_reboot && assert await_idle_cluster || return 1
     assert for_each_host disable_reboot_lock || return 1
-    assert boot_ids_changed "$before"
+    assert boot_ids_changed "$old_boot_ids"
 }
 
 enable_reboot_lock() { expose_boot_id "$1" && on_host "$1" systemctl enable --now -q etcd-agent-reboot-lock; }
@@ -249,14 +249,14 @@ corrupt_backup() {
 # the extent of the loss themselves.
 scenario_rebuild_from_last_disk() {
     assert exits_with 3 ctl host1 rebuild --dry-run && assert output_contains 'The cluster has a quorum' &&
-        assert destroy_disks "${cluster_hosts[@]:1}" && assert rebuild && assert loss_matches_announcement && assert restore_cluster_state
+        assert destroy_disks "${cluster_hosts[@]:1}" && assert rebuild && assert loss_matches_reported_revision && assert restore_cluster_state
 }
 
 scenario_rebuild_from_backup() {
     assert exits_with 0 ctl host1 backup now &&
         assert cp "$(find "$(host_root host1)$backup_directory" -name 'etcd-*.db' | sort | tail -n 1)" "$hosts_work/offsite.db" &&
         assert destroy_disks "${cluster_hosts[@]}" && assert install -m 0644 "$hosts_work/offsite.db" "$(host_root host1)/srv/" &&
-        assert rebuild --backup /srv/offsite.db && assert loss_matches_announcement && assert restore_cluster_state
+        assert rebuild --backup /srv/offsite.db && assert loss_matches_reported_revision && assert restore_cluster_state
 }
 
 # A lagging member forces a new cluster. The dropped members have the only copies of the latest writes.
@@ -316,22 +316,22 @@ rebuild() {
         [ -n "$retry" ] || fail "the refusal has no next command: $output" || return 1
         exits_with 0 on_host host1 sh -c "$retry" </dev/null || return 1
     fi
-    announced=$(sed -n 's/.* restoring .*: revision \([0-9]*\), from .*/\1/p' <<<"$output")
+    reported_revision=$(sed -n 's/.* restoring .*: revision \([0-9]*\), from .*/\1/p' <<<"$output")
     join=$(sed -n 's/.*one host at a time: //p' <<<"$output")
     [ -n "$join" ] || fail "the rebuild printed no join command: $output" || return 1
     for name in "${cluster_hosts[@]:1}"; do exits_with 0 on_host "$name" sh -c "$join" </dev/null || return 1; done
 }
 
-# Checks that exactly the acknowledged writes up to the announced revision are present.
-loss_matches_announcement() {
-    [ -n "$announced" ] || fail "the rebuild announced no revision: $output" || return 1
-    awk -v last="$announced" '$2 <= last { print $1 }' "$hosts_work/acknowledged" | sort >"$hosts_work/announced"
+# Checks that exactly the acknowledged writes up to the reported revision are present.
+loss_matches_reported_revision() {
+    [ -n "$reported_revision" ] || fail "the rebuild reported no revision: $output" || return 1
+    awk -v last="$reported_revision" '$2 <= last { print $1 }' "$hosts_work/acknowledged" | sort >"$hosts_work/expected"
     etcdctl_long host1 get --prefix --keys-only /tracked/ | sed -n 's|^/tracked/||p' | sort >"$hosts_work/present"
     # Unacknowledged writes may also be present.
-    awk '{ print $1 }' "$hosts_work/acknowledged" | sort | comm -12 - "$hosts_work/present" | cmp -s - "$hosts_work/announced" ||
-        fail "expected $(wc -l <"$hosts_work/announced") writes up to revision $announced, found $(wc -l <"$hosts_work/present")" ||
+    awk '{ print $1 }' "$hosts_work/acknowledged" | sort | comm -12 - "$hosts_work/present" | cmp -s - "$hosts_work/expected" ||
+        fail "expected $(wc -l <"$hosts_work/expected") writes up to revision $reported_revision, found $(wc -l <"$hosts_work/present")" ||
         return 1
-    log "    up to revision $announced: $(wc -l <"$hosts_work/announced") of $(wc -l <"$hosts_work/acknowledged") acknowledged writes"
+    log "    up to revision $reported_revision: $(wc -l <"$hosts_work/expected") of $(wc -l <"$hosts_work/acknowledged") acknowledged writes"
 }
 
 # Enables etcd again and waits until the cluster is healthy. Discards the observer's report, which has the expected
@@ -344,12 +344,12 @@ restore_cluster_state() {
 
 # Runs last, because etcd cannot be downgraded.
 scenario_upgrade_with_hook() {
-    local name newer directory
+    local name new_binaries directory
     expected_down=("${cluster_hosts[@]}")
-    newer=$(etcd_directory 3.5) || fail "etcd 3.5 cannot be had" || return 1
+    new_binaries=$(etcd_directory 3.5) || fail "etcd 3.5 is not available" || return 1
     for name in "${cluster_hosts[@]}"; do
         directory=$(host_root "$name")
-        install -D -m 0755 -t "$directory/opt/etcd-3.5" "$newer/etcd" "$newer/etcdctl"
+        install -D -m 0755 -t "$directory/opt/etcd-3.5" "$new_binaries/etcd" "$new_binaries/etcdctl"
         printf '#!/bin/sh\nexec install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/\n' >"$directory/etc/etcd-agent/hooks.d/upgrade"
         chmod 0755 "$directory/etc/etcd-agent/hooks.d/upgrade"
     done

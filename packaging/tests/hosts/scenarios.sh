@@ -57,7 +57,7 @@ scenario_rolling_restart_under_load() {
 # Kills each agent in a different phase, while systemd stops or starts etcd. The next two scenarios cover the hook
 # phase.
 scenario_agent_crashes_during_rollout() {
-    local phases=(stop start started) number=0 name other before
+    local phases=(stop start started) number=0 name other old_pid
     expected_down=("${cluster_hosts[@]}")
     for name in "${cluster_hosts[@]}"; do
         assert install_breakpoints "$name" && assert set_breakpoint "$name" "${phases[number++ % 3]}" || return 1
@@ -65,13 +65,13 @@ scenario_agent_crashes_during_rollout() {
     assert exits_with 0 ctl host1 rolling-restart -y --detach --settle 0 --reason 'agent crash test' || return 1
     for _ in "${cluster_hosts[@]}"; do
         assert await 60 find_blocked_host || return 1
-        before=$(main_pid "$blocked_host" etcd-agent)
+        old_pid=$(main_pid "$blocked_host" etcd-agent)
         log "    killing the agent on $blocked_host"
         assert kill_agent "$blocked_host" || return 1
         other=$(other_host "$blocked_host")
         revoke_leases "$other" $(lock_leases "$other")
         # etcd is still in the same state when the new agent starts.
-        assert await 60 agent_was_restarted "$blocked_host" "$before" && assert clear_breakpoint "$blocked_host" || return 1
+        assert await 60 agent_was_restarted "$blocked_host" "$old_pid" && assert clear_breakpoint "$blocked_host" || return 1
     done
     assert await 120 rollout_is host1 succeeded
 }
@@ -92,11 +92,11 @@ scenario_rescue_timer_starts_etcd() {
 }
 
 scenario_watchdog_restarts_frozen_agent() {
-    local before
+    local old_pid
     expected_down=(host1)
     assert restart_agent_with host1 WatchdogSec=5s && assert restart_until_breakpoint host1 hook || return 1
-    before=$(main_pid host1 etcd-agent)
-    assert on_host host1 systemctl kill -s STOP --kill-whom=main etcd-agent && assert await 60 agent_was_restarted host1 "$before" || return 1
+    old_pid=$(main_pid host1 etcd-agent)
+    assert on_host host1 systemctl kill -s STOP --kill-whom=main etcd-agent && assert await 60 agent_was_restarted host1 "$old_pid" || return 1
     remove_drop_ins host1 etcd-agent.service
     clear_breakpoint host1
     wait_for_background
@@ -155,22 +155,22 @@ scenario_full_disk_blocks_restart() {
 }
 
 scenario_recover_rolled_back_member() {
-    local broken old_id before saved_data
-    broken=$(first_follower)
-    expected_down=("$broken")
-    old_id=$(member_id "$broken")
-    assert roll_back "$broken" && assert exits_with 1 ctl "$broken" diagnose && assert output_contains rolled-back && assert output_contains 'etcd-agentctl recover' || return 1
-    before=$(checksums "$broken" "$(data_directory)/member")
-    assert exits_with 0 ctl "$broken" recover -y --reason 'disk rollback' || return 1
+    local victim old_id old_checksums saved_data
+    victim=$(first_follower)
+    expected_down=("$victim")
+    old_id=$(member_id "$victim")
+    assert roll_back "$victim" && assert exits_with 1 ctl "$victim" diagnose && assert output_contains rolled-back && assert output_contains 'etcd-agentctl recover' || return 1
+    old_checksums=$(checksums "$victim" "$(data_directory)/member")
+    assert exits_with 0 ctl "$victim" recover -y --reason 'disk rollback' || return 1
     # The output has the command that deletes the old data.
     saved_data=$(sed -n 's/.*rm -r -- \([^ ]*\)$/\1/p' <<<"$output" | tail -n 1)
     assert [ "${saved_data#"$(data_directory)"*.removed-"$old_id"-}" != "$saved_data" ] || return 1
-    assert on_host "$broken" test -s "$saved_data/snap/db" || return 1
+    assert on_host "$victim" test -s "$saved_data/snap/db" || return 1
     # With the Kubespray layout, systemd keeps restarting the failed etcd, which modifies its files.
-    [ "$cluster_layout" != debian ] || [ "$(checksums "$broken" "$saved_data")" = "$before" ] || fail "$saved_data differs from the original data" || return 1
-    assert exits_with 0 on_host "$broken" env ETCDCTL_API=3 etcdctl snapshot status "$(latest_snapshot "$broken")" -w json && assert output_contains totalKey || return 1
+    [ "$cluster_layout" != debian ] || [ "$(checksums "$victim" "$saved_data")" = "$old_checksums" ] || fail "$saved_data differs from the original data" || return 1
+    assert exits_with 0 on_host "$victim" env ETCDCTL_API=3 etcdctl snapshot status "$(latest_snapshot "$victim")" -w json && assert output_contains totalKey || return 1
     # The next start of etcd must not join again.
-    assert join_file_is_empty "$broken" && assert on_host "$broken" systemctl restart etcd && assert await 60 is_healthy_voter "$broken" && assert hashes_are_equal
+    assert join_file_is_empty "$victim" && assert on_host "$victim" systemctl restart etcd && assert await 60 is_healthy_voter "$victim" && assert hashes_are_equal
 }
 
 # Prints the path of the agent's latest snapshot.

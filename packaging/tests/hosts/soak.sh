@@ -22,7 +22,7 @@ END
 }
 
 # Runs a rollout to completion. Resumes it, like an operator, if it pauses because an agent was unavailable.
-rollout() {
+run_rollout() {
     local name deadline=$((SECONDS + 600)) submitted=
     while [ "$SECONDS" -lt "$deadline" ]; do
         for name in "${cluster_hosts[@]}"; do
@@ -70,8 +70,8 @@ partition() {
     host_reconnect "$1"
 }
 
-# print_usage_stats MINUTES ROLLOUTS
-print_usage_stats() {
+# print_resource_usage MINUTES ROLLOUTS
+print_resource_usage() {
     local name
     for name in "${cluster_hosts[@]}"; do
         # shellcheck disable=SC2016 # expanded on the test host
@@ -98,11 +98,11 @@ main() {
         esac
     done
     setup_cluster 3.4 debian 3
-    scenario_install || die "the package does not work"
-    start_observer || die "the observer is not running"
+    scenario_install || die "cannot install the package"
+    start_observer || die "cannot start the observer"
     collect_report || die "the observer is not running"
     start_time=$SECONDS
-    print_usage_stats 0 0
+    print_resource_usage 0 0
     if [ -n "$faults" ]; then
         touch "$hosts_work/faults"
         inject_faults &
@@ -110,10 +110,10 @@ main() {
     fi
     while [ $((SECONDS - start_time)) -lt $((60 * minutes)) ] && [ "$status" = 0 ]; do
         next=$((SECONDS + 60))
-        rollout && rollouts=$((rollouts + 1)) || status=1
+        run_rollout && rollouts=$((rollouts + 1)) || status=1
         if [ $(((SECONDS - start_time) / 300)) -gt "$reports" ]; then
             reports=$(((SECONDS - start_time) / 300))
-            print_usage_stats $((5 * reports)) "$rollouts"
+            print_resource_usage $((5 * reports)) "$rollouts"
             collect_report && check_invariants || status=1
         fi
         [ -n "$faults" ] || [ "$SECONDS" -ge "$next" ] || sleep $((next - SECONDS))
@@ -124,7 +124,7 @@ main() {
         awk '{ count[$1]++ } END { for (fault in count) print fault, count[fault] }' "$hosts_work/faults.log"
     fi
     await_idle_cluster && collect_report && check_invariants || status=1
-    print_usage_stats $(((SECONDS - start_time) / 60)) "$rollouts"
+    print_resource_usage $(((SECONDS - start_time) / 60)) "$rollouts"
     exit "$status"
 }
 

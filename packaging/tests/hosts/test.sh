@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the tests on real hosts. See --help.
-# shellcheck disable=SC2031 # setup.sh sets these only for its own subshell
+# Runs the host test scenarios. See --help.
+# shellcheck disable=SC2031 # setup.sh modifies variables of the same name in a subshell
 set -uo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/tests/hosts/lib.sh
@@ -58,7 +58,7 @@ selected_scenarios() {
 scenario_timeout=300
 
 run_scenario() {
-    local started=$SECONDS
+    local start_time=$SECONDS
     if [ "$(remaining_seconds)" -le 0 ]; then
         log "SKIPPED (run timed out): $1"
         failures=$((failures + 1))
@@ -66,9 +66,9 @@ run_scenario() {
     fi
     log "--- $1"
     if run_with_timeout "$(remaining_seconds $scenario_timeout)" run_and_verify "$1"; then
-        log "    passed, $((SECONDS - started)) s"
+        log "    passed, $((SECONDS - start_time)) s"
     else
-        log "FAILED: $1, $((SECONDS - started)) s"
+        log "FAILED: $1, $((SECONDS - start_time)) s"
         failures=$((failures + 1))
         run_with_timeout 60 print_host_state
         return 1
@@ -109,7 +109,7 @@ recreate_hosts() {
 }
 
 main() {
-    local version=3.4 layout=debian count=3 limit=40 all='' names=() name selected started=$SECONDS
+    local version=3.4 layout=debian count=3 limit=40 all='' names=() name selected start_time=$SECONDS
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -129,13 +129,13 @@ main() {
     deadline=$((SECONDS + 60 * limit))
     setup_cluster "$version" "$layout" "$count"
     start_observer || die "cannot start the workload"
-    log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - started)) s"
+    log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - start_time)) s"
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     for name in "${selected[@]}"; do
         run_scenario "$name" || [ "$name" = "${selected[-1]}" ] || [ "$(remaining_seconds)" -le 0 ] || run_with_timeout "$(remaining_seconds 300)" recreate_hosts ||
             { log "cannot recreate the hosts"; deadline=$SECONDS; }
     done
-    log "$((SECONDS - started)) s, ${#selected[@]} scenarios, $failures failed"
+    log "$((SECONDS - start_time)) s, ${#selected[@]} scenarios, $failures failed"
     [ "$failures" = 0 ]
 }
 

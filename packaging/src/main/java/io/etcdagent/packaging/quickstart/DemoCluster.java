@@ -24,7 +24,7 @@ record DemoCluster(Path image, TestAgents agents) {
     private static final int WRITERS = 4;
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** Writes before the measurement, to exclude the workload's JIT warm-up. */
+    /** The number of writes before the measurement, to exclude the workload's JIT warm-up. */
     private static final int WARM_UP_WRITES = 500;
 
     /** Starts the members and their agents, with production timeouts and with fsync enabled. */

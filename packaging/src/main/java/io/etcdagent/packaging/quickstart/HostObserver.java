@@ -56,12 +56,12 @@ final class HostObserver {
             endpoints.add(URI.create("https://" + address + ":2379"));
         }
         BufferedReader requests = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        long start = System.nanoTime();
+        long startNanos = System.nanoTime();
         try (OutageObserver observer = OutageObserver.ofHosts(hosts)) {
             boolean first = true;
             String request = "";
             while (request != null) {
-                Duration reportStart = Duration.ofNanos(System.nanoTime() - start);
+                Duration reportStart = Duration.ofNanos(System.nanoTime() - startNanos);
                 Optional<SslContext> tls = Optional.of(createTlsContext(Path.of(args[0])));
                 try (Workload workload = Workload.start(endpoints, WRITERS, tls, WRITE_INTERVAL)) {
                     if (first) {
@@ -71,8 +71,8 @@ final class HostObserver {
                     }
                     request = requests.readLine();
                     if (request != null) {
-                        report(workload);
-                        report(observer.outages(), reportStart);
+                        printWrites(workload);
+                        printOutages(observer.outages(), reportStart);
                         System.out.println("reported " + request);
                     }
                 }
@@ -84,12 +84,12 @@ final class HostObserver {
         return GrpcSslContexts.forClient()
                 .trustManager(directory.resolve("ca.pem").toFile())
                 .keyManager(
-                        directory.resolve("outside.pem").toFile(),
-                        directory.resolve("outside-key.pem").toFile())
+                        directory.resolve("client.pem").toFile(),
+                        directory.resolve("client-key.pem").toFile())
                 .build();
     }
 
-    private static void report(Workload workload) {
+    private static void printWrites(Workload workload) {
         try {
             int lost = workload.stopAndFindLostWrites().size();
             System.out.println("writes " + workload.acknowledged());
@@ -100,7 +100,7 @@ final class HostObserver {
         }
     }
 
-    private static void report(List<Outage> allOutages, Duration reportStart) {
+    private static void printOutages(List<Outage> allOutages, Duration reportStart) {
         List<Outage> outages = allOutages.stream()
                 .filter(outage -> outage.end().isEmpty() || outage.end().get().compareTo(reportStart) > 0)
                 .toList();
