@@ -15,9 +15,9 @@ import picocli.CommandLine.Option;
         description = {
             "Accept a restore that was done without the agent",
             "After a snapshot or a disk image is restored, the agents report lost writes, rolled-back members or a"
-                    + " cluster ID mismatch, and refuse all restarts. Run this once on any restored member to continue with"
-                    + " the restored data. The command compares the members' data, which may need a longer --timeout, and aborts any"
-                    + " active rollout. It is refused while two clusters are live."
+                    + " cluster ID mismatch, and refuse all restarts. Run this once on any restored member to"
+                    + " continue with the restored data. The command compares the members' data, which may need a"
+                    + " longer --timeout, and aborts any active rollout. It is refused while two clusters are live."
         },
         footer = {"  etcd-agentctl accept-rollback --reason 'restored the nightly snapshot'"})
 final class AcceptRollbackCommand implements Subcommand {

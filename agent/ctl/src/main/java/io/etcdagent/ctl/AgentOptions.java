@@ -77,8 +77,8 @@ final class AgentOptions {
      */
     void requireLocalHost() throws CommandException {
         if (host != null) {
-            throw usage(
-                    "This command reads local files and does not support --host. Run it on that host, or copy the files.");
+            throw usage("This command reads local files and does not support --host. Run it on that host, or copy the"
+                    + " files.");
         }
     }
 

@@ -59,7 +59,8 @@ class AlarmsCommand implements Subcommand {
             description = {
                 "Free space and clear a NOSPACE alarm",
                 "Compacts the keyspace, defragments the members one at a time, and disarms the alarm. Current values"
-                        + " are kept, but older revisions are lost. Run this on one node only. If the agent is restarted before it finishes, run the command again.",
+                        + " are kept, but older revisions are lost. Run this on one node only. If the agent is"
+                        + " restarted before it finishes, run the command again.",
                 "Refused while another alarm is active, a member is unhealthy, or the restart lock is held."
             },
             footer = {

@@ -94,7 +94,8 @@ class BackupCommand implements Subcommand {
             name = "now",
             description = {
                 "Back up the local member now",
-                "Works without quorum. The agent verifies the backup and stores it in its backup directory. Ctrl-C does not stop the backup."
+                "Works without quorum. The agent verifies the backup and stores it in its backup directory. Ctrl-C"
+                        + " does not stop the backup."
             },
             footer = "  etcd-agentctl backup now")
     static final class NowCommand implements Subcommand {
@@ -109,8 +110,8 @@ class BackupCommand implements Subcommand {
             name = "verify",
             description = {
                 "Verify this node's backups, and rename corrupt ones",
-                "The exit status is 1 if a backup is corrupt. If that is the cluster's latest backup, the next scheduled"
-                        + " backup starts immediately. To verify the backups of another node, use --host."
+                "The exit status is 1 if a backup is corrupt. If that is the cluster's latest backup, the next"
+                        + " scheduled backup starts immediately. To verify the backups of another node, use --host."
             },
             footer = "  etcd-agentctl backup verify")
     static final class VerifyCommand implements Subcommand {

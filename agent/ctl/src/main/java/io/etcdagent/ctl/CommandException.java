@@ -6,7 +6,9 @@ import java.nio.file.AccessDeniedException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Thrown to end a command with an exit code and a notice. The notice is not printed if the code is {@link ExitCode#OK}. */
+/**
+ * Thrown to end a command with an exit code and a notice. The notice is not printed if the code is {@link ExitCode#OK}.
+ */
 final class CommandException extends Exception {
 
     private static final long serialVersionUID = 1;

@@ -54,7 +54,8 @@ import picocli.CommandLine.ScopeType;
             "Read or check a database file without etcd",
             "FILE is member/snap/db in etcd's data directory, a copy of it, or a snapshot. The file is never modified."
                     + " If it is corrupt, the readable part is shown and the exit status is 1.",
-            "The file can be read while etcd is running, but writes from the last 100 ms may be missing. Under a heavy write load, read a snapshot instead."
+            "The file can be read while etcd is running, but writes from the last 100 ms may be missing. Under a"
+                    + " heavy write load, read a snapshot instead."
         },
         footer = {
             "  etcd-agentctl db check --file /var/lib/etcd/member/snap/db",

@@ -49,9 +49,10 @@ final class HealthCommands {
             name = "health",
             description = {
                 "Show the health of the cluster and this node",
-                "Works without quorum. The first line reports the worst finding. The exit status is 0 if healthy, 5 if degraded, and 4 without quorum."
-                        + " Warnings do not affect it. -o classic prints the format of etcdctl cluster-health. To"
-                        + " change the warning thresholds, see ETCD_AGENT_WARN_* in etcd-agent(8)."
+                "Works without quorum. The first line reports the worst finding. The exit status is 0 if healthy, 5"
+                        + " if degraded, and 4 without quorum. Warnings do not affect it. -o classic prints the"
+                        + " format of etcdctl cluster-health. To change the warning thresholds, see"
+                        + " ETCD_AGENT_WARN_* in etcd-agent(8)."
             },
             footer = {"  etcd-agentctl health", "  etcd-agentctl health --detail"})
     static final class HealthCommand implements Subcommand {
@@ -85,9 +86,10 @@ final class HealthCommands {
             name = "members",
             description = {
                 "List the members and their health",
-                "A member is rolled-back if its data has reverted to an earlier state, for example after a disk image was"
-                        + " restored. It may have lost acknowledged writes. No other member is restarted until you replace"
-                        + " it: run diagnose and then recover on its host. If the restore was intended, use accept-rollback."
+                "A member is rolled-back if its data has reverted to an earlier state, for example after a disk"
+                        + " image was restored. It may have lost acknowledged writes. No other member is restarted"
+                        + " until you replace it: run diagnose and then recover on its host. If the restore was"
+                        + " intended, use accept-rollback."
             },
             footer = {"  etcd-agentctl members", "  etcd-agentctl members -o json | jq -r '.members[].id'"})
     static final class MembersCommand implements Subcommand {
@@ -199,7 +201,10 @@ final class HealthCommands {
         return lines;
     }
 
-    /** Omits the reason that describes a stop or a reboot lock, which is printed separately, unless it is the only reason. */
+    /**
+     * Omits the reason that describes a stop or a reboot lock, which is printed separately, unless it is the only
+     * reason.
+     */
     private static ClusterHealth omitMaintenanceReason(ClusterHealth cluster, @Nullable DisruptionView disruption) {
         if (disruption == null || !disruption.kind().needsExplicitStart()) {
             return cluster;

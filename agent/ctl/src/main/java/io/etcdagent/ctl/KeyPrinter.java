@@ -99,7 +99,7 @@ final class KeyPrinter {
                 notice = notice.withDetail("The key was deleted at revision " + deletedAt.getAsLong()
                         + ". Add --history to see its changes.");
             }
-            throw new CommandException(ExitCode.FAILED, notice);
+            return reportFailure(notice);
         }
         for (InspectLine line : lines) {
             EventView event = line.event();
@@ -112,9 +112,7 @@ final class KeyPrinter {
                     terminal.printBuffered("deleted at revision " + key.modRevision());
                 }
             } else if (key.size() == null) {
-                throw new CommandException(
-                        ExitCode.FAILED,
-                        Notice.of("The value exceeds the agent's size limit. Use etcdctl get instead."));
+                return reportFailure(Notice.of("The value exceeds the agent's size limit. Use etcdctl get instead."));
             } else if (options.raw) {
                 byte[] value = decodeValue(key);
                 terminal.out().write(value, 0, value.length);
@@ -123,6 +121,12 @@ final class KeyPrinter {
             }
         }
         return ExitCode.OK;
+    }
+
+    /** Does not throw, so that {@link DbCommand} can still report corruption, which may be why a key is missing. */
+    private ExitCode reportFailure(Notice notice) {
+        NoticeLayout.format(notice, Color.PLAIN).forEach(terminal::printError);
+        return ExitCode.FAILED;
     }
 
     private static List<String> formatDetails(KeyView key, boolean full) {

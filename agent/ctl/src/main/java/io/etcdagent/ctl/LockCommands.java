@@ -50,7 +50,8 @@ final class LockCommands {
                 "Remove a stale disruption record (last resort)",
                 "A disruption record marks a member as down for maintenance. While it exists, no agent stops another"
                         + " member. The agent that created the record removes it once its member is healthy. Run"
-                        + " unlock without OPERATION first to see the options. In that form, the exit status is 2 if a record exists."
+                        + " unlock without OPERATION first to see the options. In that form, the exit status is 2"
+                        + " if a record exists."
             },
             footer = {
                 "  etcd-agentctl unlock",
@@ -71,7 +72,7 @@ final class LockCommands {
                 names = "--force",
                 description =
                         "Remove another host's record. Use this only if that host is permanently lost: if its agent"
-                                + " is still running, two members could go down at once")
+                                + " is still running, two members could be down at the same time")
         private boolean force;
 
         @Override
@@ -99,7 +100,8 @@ final class LockCommands {
             Terminal terminal = ctl.terminal();
             formatDisruption(ctl.agent().lock()).forEach(terminal::printError);
             Optional<String> input = terminal.prompt(
-                    "If that host is still running, two members could go down at once. Type the operation ID to remove the record:");
+                    "If that host is still running, two members could be down at the same time. Type the operation"
+                            + " ID to remove the record:");
             return input.isPresent() && input.get().equals(operation);
         }
 
@@ -157,7 +159,8 @@ final class LockCommands {
     }
 
     /**
-     * Formats a disruption record. The record is written before etcd is stopped and removed after etcd is back, so only a completed stop implies that the member is down.
+     * Formats a disruption record. The record is written before etcd is stopped and removed after etcd is back, so only
+     * a completed stop implies that the member is down.
      */
     static List<String> formatDisruption(DisruptionView record) {
         String state = switch (record.kind()) {

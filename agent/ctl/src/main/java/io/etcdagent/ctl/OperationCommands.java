@@ -79,8 +79,8 @@ final class OperationCommands {
                 "Waits for the restart lock, checks the gates, transfers leadership, restarts"
                         + " etcd, and waits until the member is healthy. Meanwhile, etcd-agentctl health shows the"
                         + " --reason on all nodes. Ctrl-C does not stop the restart; use cancel.",
-                "Refused if the other members would have no quorum. In a cluster of one or two members, use --allow-outage."
-                        + " To check in advance, run etcd-agentctl gates.",
+                "Refused if the other members would have no quorum. In a cluster of one or two members, use"
+                        + " --allow-outage. To check in advance, run etcd-agentctl gates.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
             },
             footer = {
@@ -108,9 +108,9 @@ final class OperationCommands {
             name = "stop",
             description = {
                 "Stop the local member for maintenance",
-                "Until you run start, no agent stops another member, and etcd-agentctl health shows the --reason on all nodes."
-                        + " If the host reboots, etcd may start automatically, but you must still run start before"
-                        + " another member can be restarted.",
+                "Until you run start, no agent stops another member, and etcd-agentctl health shows the --reason on"
+                        + " all nodes. If the host reboots, etcd may start automatically, but you must still run"
+                        + " start before another member can be restarted.",
                 "Before replacing the disk, run systemctl disable etcd, so that a reboot does not start etcd without"
                         + " its data. Enable it again afterwards.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up."
@@ -128,9 +128,11 @@ final class OperationCommands {
             name = "start",
             description = {
                 "Start the local member after a stop",
-                "Waits until the member is healthy, and fails on timeout. No other member is restarted until this one is healthy.",
-                "Refused if the start is unsafe: the data is missing, force-new-cluster is set, or the etcd version is"
-                        + " incompatible with the cluster. If the data is lost, run recover instead, which also ends the maintenance.",
+                "Waits until the member is healthy, and fails on timeout. No other member is restarted until this"
+                        + " one is healthy.",
+                "Refused if the start is unsafe: the data is missing, force-new-cluster is set, or the etcd version"
+                        + " is incompatible with the cluster. If the data is lost, run recover instead, which also"
+                        + " ends the maintenance.",
                 "Gates that can be overridden: no-alarm, settled."
             },
             footer = {"  etcd-agentctl start", "  etcd-agentctl start --settle 30s"})
@@ -151,8 +153,8 @@ final class OperationCommands {
             description = {
                 "Keep other members up while another tool reboots this host",
                 "Tools that reboot hosts can acquire this lock first, so that only one etcd host is down at a time."
-                        + " If you have no such tool, use restart --reboot or rolling-restart --reboot. To acquire the lock on every reboot,"
-                        + " see REBOOTS in etcd-agent(8)."
+                        + " If you have no such tool, use restart --reboot or rolling-restart --reboot. To acquire"
+                        + " the lock on every reboot, see REBOOTS in etcd-agent(8)."
             },
             footer = "  etcd-agentctl reboot-lock acquire --reason 'new kernel' && systemctl reboot")
     static final class RebootLockCommand {
@@ -186,8 +188,9 @@ final class OperationCommands {
             name = "acquire",
             description = {
                 "Acquire the lock before rebooting this host",
-                "Waits for the restart lock and checks the gates, as restart does. etcd keeps running until the reboot"
-                        + " stops it. The lock is released when the host is back and its member is healthy. Until then, no other member is stopped.",
+                "Waits for the restart lock and checks the gates, as restart does. etcd keeps running until the"
+                        + " reboot stops it. The lock is released when the host is back and its member is healthy."
+                        + " Until then, no other member is stopped.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
             },
             footer = "  etcd-agentctl reboot-lock acquire --reason 'new kernel' && systemctl reboot")
@@ -295,11 +298,12 @@ final class OperationCommands {
             name = "recover",
             description = {
                 "Replace the local member if its data is lost or rolled back",
-                "The new member copies its data from the other members, and the old data is kept. This also works on a new host"
-                        + " whose etcd has the name and peer URL of the lost member. To check whether recovery is needed,"
-                        + " run etcd-agentctl diagnose.",
-                "The old member is removed permanently. Refused while the local member responds (run etcd-agentctl stop first),"
-                        + " while another member is unhealthy, or without quorum (see rebuild). A recovery ends a previous stop.",
+                "The new member copies its data from the other members, and the old data is kept. This also works on"
+                        + " a new host whose etcd has the name and peer URL of the lost member. To check whether"
+                        + " recovery is needed, run etcd-agentctl diagnose.",
+                "The old member is removed permanently. Refused while the local member responds (run etcd-agentctl"
+                        + " stop first), while another member is unhealthy, or without quorum (see rebuild). A"
+                        + " recovery ends a previous stop.",
                 "Gates that can be overridden: data-unusable, no-alarm, settled."
             },
             footer = {
@@ -345,8 +349,9 @@ final class OperationCommands {
                         + " are missing from that data are lost. Run this on one node only: the one with the"
                         + " latest data. Then join the other nodes, one at a time, with the command that is printed."
                         + " Their old data is kept.",
-                "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by typing the"
-                        + " cluster name. To restore a backup into a healthy cluster, first stop etcd on the other hosts.",
+                "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by typing"
+                        + " the cluster name. To restore a backup into a healthy cluster, first stop etcd on the"
+                        + " other hosts.",
                 "Bumps the revision, so that watch clients such as Kubernetes need no restart. Prints a warning if"
                         + " the installed etcd is too old to support this.",
                 "Gates that can be overridden: members-lost, intact-data, wal-applied, latest-data, no-alarm, settled."
@@ -363,15 +368,15 @@ final class OperationCommands {
         @Option(
                 names = "--backup",
                 paramLabel = "FILE",
-                description =
-                        "Restore this backup instead of using the member's data: a path, or a name from etcd-agentctl backup list")
+                description = "Restore this backup instead of using the member's data: a path, or a name from"
+                        + " etcd-agentctl backup list")
         private @Nullable String backup;
 
         @Option(
                 names = "--confirm",
                 paramLabel = "NAME",
-                description =
-                        "Confirm without a prompt. NAME is the cluster's ETCD_INITIAL_CLUSTER_TOKEN, or its ID if there is no token")
+                description = "Confirm without a prompt. NAME is the cluster's ETCD_INITIAL_CLUSTER_TOKEN, or its ID if"
+                        + " there is no token")
         private @Nullable String clusterName;
 
         @Mixin
@@ -397,14 +402,15 @@ final class OperationCommands {
             }
             if (!ctl.terminal().interactive()) {
                 throw CommandException.usage(
-                        "Cannot ask for the cluster name without a terminal. Add --confirm NAME, or --dry-run to see the plan.");
+                        "Cannot ask for the cluster name without a terminal. Add --confirm NAME, or --dry-run to see"
+                                + " the plan.");
             }
             if (runner.runToCompletion(rebuildRequest(null).withDryRun(true)).state() != OperationState.SUCCEEDED) {
                 return ExitCode.REFUSED;
             }
             String input = ctl.terminal()
-                    .prompt(
-                            "Writes after the revision shown above will be lost. To rebuild, type the cluster name (see the gate 'confirmed'):")
+                    .prompt("Writes after the revision shown above will be lost. To rebuild, type the cluster name"
+                            + " (see the gate 'confirmed'):")
                     .orElse("");
             return input.isEmpty() ? ctl.reportNotConfirmed() : runner.run(rebuildRequest(input));
         }

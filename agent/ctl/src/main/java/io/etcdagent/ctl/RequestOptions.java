@@ -60,7 +60,8 @@ final class RequestOptions {
         @Option(
                 names = "--reboot",
                 description =
-                        "Reboot the host while etcd is stopped, instead of running a --hook. Must be enabled by root (see REBOOTS in etcd-agent(8))")
+                        "Reboot the host while etcd is stopped, instead of running a --hook. Must be enabled by root"
+                                + " (see REBOOTS in etcd-agent(8))")
         private boolean reboot;
 
         @Option(names = "--if-required", description = "With --reboot: do nothing if the host needs no reboot")

@@ -36,7 +36,8 @@ final class RolloutCommands {
             description = {
                 "Restart all members, or reboot their hosts, one at a time",
                 "The leader is restarted last. A failure pauses the rolling restart. The agents do the work and this"
-                        + " command only watches, so Ctrl-C does not stop it. Use etcd-agentctl rollout pause or abort instead."
+                        + " command only watches, so Ctrl-C does not stop it. Use etcd-agentctl rollout pause or"
+                        + " abort instead."
             },
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",
@@ -71,9 +72,8 @@ final class RolloutCommands {
         @Option(
                 names = "--window",
                 paramLabel = "WINDOW",
-                description =
-                        "Restart members only during this maintenance window: '02:00-05:00' (daily, local time) or%n'Sat"
-                                + " 02:00-05:00 UTC'. Remaining members wait for the next window")
+                description = "Restart members only during this maintenance window: '02:00-05:00' (daily, local time)"
+                        + " or%n'Sat 02:00-05:00 UTC'. Remaining members wait for the next window")
         private @Nullable String window;
 
         @Option(names = "--dry-run", description = "Show the plan without changing anything")

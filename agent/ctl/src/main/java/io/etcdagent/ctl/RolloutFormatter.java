@@ -62,7 +62,10 @@ final class RolloutFormatter {
         return NoticeLayout.format(summary, color(rollout.state()));
     }
 
-    /** Formats the part of the screen that is redrawn while a rollout is watched. {@link #formatResult} follows once it is idle. */
+    /**
+     * Formats the part of the screen that is redrawn while a rollout is watched. {@link #formatResult} follows once it
+     * is idle.
+     */
     static List<String> formatFrame(RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(title(rollout)) : formatSummary(rollout));
         lines.addAll(formatMembers(rollout, now));
@@ -70,7 +73,8 @@ final class RolloutFormatter {
     }
 
     /**
-     * Formats the changes since the previous state, for output that is not a terminal. A member gets a line when it starts, when the gates that block it change, and when it finishes.
+     * Formats the changes since the previous state, for output that is not a terminal. A member gets a line when it
+     * starts, when the gates that block it change, and when it finishes.
      *
      * @param previous the previous state, or null to print the title first
      */
@@ -256,8 +260,11 @@ final class RolloutFormatter {
                 lines.add(Color.RED.apply("Failed gates on " + label(member) + ':'));
                 lines.addAll(gates);
             }
-            for (NextStep step : NoticeLayout.remedySteps(member.gates())) {
-                steps.add(new NextStep(step.purpose() + " (suggested by " + member.name() + ")", step.command()));
+            List<NextStep> memberSteps = NoticeLayout.remedySteps(member.gates());
+            if (!memberSteps.isEmpty()) {
+                lines.add("Suggested steps on " + label(member) + ':');
+                lines.addAll(NoticeLayout.indent(
+                        memberSteps.stream().map(NextStep::text).distinct().toList()));
             }
             if (!member.log().isEmpty()) {
                 lines.add("Last lines of the etcd log on " + label(member) + ':');

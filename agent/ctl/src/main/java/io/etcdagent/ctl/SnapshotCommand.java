@@ -23,7 +23,8 @@ import picocli.CommandLine.Parameters;
         name = "snapshot",
         description = {
             "Save a snapshot to a file",
-            "Works without quorum. FILE is created only after the snapshot has been verified, and is readable only by its owner."
+            "Works without quorum. FILE is created only after the snapshot has been verified, and is readable only"
+                    + " by its owner."
         },
         footer = {
             "  etcd-agentctl snapshot /var/backups/etcd.db",

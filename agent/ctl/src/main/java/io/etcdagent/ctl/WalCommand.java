@@ -30,7 +30,8 @@ import picocli.CommandLine.ScopeType;
         description = {
             "Read a member's write-ahead log without etcd",
             "The WAL is never modified, and can be read while etcd is running. The exit status is 1 if it is"
-                    + " corrupt. etcd repairs a torn last record automatically. Any other corruption prevents it from starting."
+                    + " corrupt. etcd repairs a torn last record automatically. Any other corruption prevents it"
+                    + " from starting."
         },
         footer = "  etcd-agentctl wal summary --dir /var/lib/etcd")
 final class WalCommand {

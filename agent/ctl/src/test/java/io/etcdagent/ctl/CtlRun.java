@@ -22,7 +22,9 @@ import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** One invocation of {@code etcd-agentctl} on a background thread, with standard output and standard error interleaved. */
+/**
+ * One invocation of {@code etcd-agentctl} on a background thread, with standard output and standard error interleaved.
+ */
 final class CtlRun {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

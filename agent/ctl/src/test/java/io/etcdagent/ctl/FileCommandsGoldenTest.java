@@ -71,6 +71,7 @@ final class FileCommandsGoldenTest {
                                 "db keys -o classic",
                                 "db keys key-10 --file DIR/corrupt",
                                 "db keys key-10 -o json --file DIR/corrupt",
+                                "db get key-60 --file DIR/corrupt",
                                 "db check --file DIR/corrupt",
                                 "db check -o json --file DIR/corrupt",
                                 "db check --file DIR/snapshot",

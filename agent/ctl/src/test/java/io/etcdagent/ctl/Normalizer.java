@@ -74,7 +74,9 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?m)^(  Log: +).*", "$1<etcd log>");
     }
 
-    /** Removes lines that depend on timing: retries within a phase, intermediate rollout states, and quoted log lines. */
+    /**
+     * Removes lines that depend on timing: retries within a phase, intermediate rollout states, and quoted log lines.
+     */
     private void addTimingRules() {
         addRule("(?m)^(  <elapsed>  (verify|catch-up|promote) .*\\n)(  <elapsed>  \\2 .*\\n)+", "$1");
         addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");

@@ -16,7 +16,9 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 
-/** Forwards a Unix socket to an agent unchanged, and records the problem types in the responses, which are not printed. */
+/**
+ * Forwards a Unix socket to an agent unchanged, and records the problem types in the responses, which are not printed.
+ */
 final class RecordingRelay implements Closeable {
 
     private static final Pattern PROBLEM_TYPE = Pattern.compile("\"type\": ?\"/problems/([a-z-]+)\"");

@@ -89,7 +89,8 @@ final class RequestTest extends CtlFixture {
                         "rolling-restart -y --detach --window 'Sat 02:00-05:00' --reason test",
                         rollingRestart.withWindow("Sat 02:00-05:00").withReason("test")),
                 arguments(
-                        "rolling-restart -y --members 'etcd-1, 2f' --if-version-older-than 3.5.21 --failure-budget 2 --hook upgrade --settle 10s",
+                        "rolling-restart -y --members 'etcd-1, 2f' --if-version-older-than 3.5.21 --failure-budget 2"
+                                + " --hook upgrade --settle 10s",
                         rollingRestart
                                 .withMembers(List.of("etcd-1", "2f"))
                                 .withIfVersionOlderThan("3.5.21")

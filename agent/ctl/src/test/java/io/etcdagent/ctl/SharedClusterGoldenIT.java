@@ -13,7 +13,10 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** Transcripts of commands that leave a three-member cluster healthy. The tests share one cluster and may run in any order. */
+/**
+ * Transcripts of commands that leave a three-member cluster healthy. The tests share one cluster and may run in any
+ * order.
+ */
 final class SharedClusterGoldenIT {
 
     private static GoldenCluster cluster;

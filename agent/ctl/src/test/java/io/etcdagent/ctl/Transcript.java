@@ -14,8 +14,8 @@ import java.util.function.UnaryOperator;
 /**
  * A terminal session that is compared with a golden file in {@code src/test/resources/golden}.
  *
- * <p>In the file, {@code #} starts a comment, {@code $} a command, and {@code !} a line of standard error. The last line
- * of each command has its exit status and, if the agent responded with a problem, the problem type.
+ * <p>In the file, {@code #} starts a comment, {@code $} a command, and {@code !} a line of standard error. The last
+ * line of each command has its exit status and, if the agent responded with a problem, the problem type.
  *
  * <p>After an intended change, run the tests with {@code -Dgolden.write} to regenerate the files, and review the diff.
  */
@@ -60,7 +60,9 @@ final class Transcript {
         lines.add("");
     }
 
-    /** Compares the session with the golden file after {@code normalizer} has replaced values that vary between runs. */
+    /**
+     * Compares the session with the golden file after {@code normalizer} has replaced values that vary between runs.
+     */
     void verify(UnaryOperator<String> normalizer) throws IOException {
         String actual = normalizer.apply(String.join("\n", lines));
         if (REGENERATE) {
