@@ -102,7 +102,7 @@ final class Agent implements AutoCloseable {
                 new NodeIdentity(hostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
                 unit,
                 platform.hooks(config, stateDirectory),
-                platform.preflight(config, HostPreflight.SANDBOXED),
+                platform.preflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
                 BootId::read,
                 new GrpcConnections(threads.eventLoop, threads.socketType, threads.probeExecutor, tls, credentials),
                 threads.probeExecutor,

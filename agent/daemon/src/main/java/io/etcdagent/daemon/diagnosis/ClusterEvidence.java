@@ -14,7 +14,7 @@ final class ClusterEvidence {
     private ClusterEvidence() {}
 
     static ConditionResult twoClusters(Evidence evidence) {
-        return ConditionResult.proven(findSplit(evidence).map(Conflict::cause));
+        return ConditionResult.metIfPresent(findSplit(evidence).map(Conflict::cause));
     }
 
     static List<String> splitRemedy(Evidence evidence) {
@@ -27,11 +27,11 @@ final class ClusterEvidence {
     }
 
     static ConditionResult lostWrites(Evidence evidence) {
-        return ConditionResult.proven(evidence.cluster().dataLoss().cluster());
+        return ConditionResult.metIfPresent(evidence.cluster().dataLoss().cluster());
     }
 
     static ConditionResult staleCa(Evidence evidence) {
-        return ConditionResult.proven(staleCaAdvice(evidence).map(TlsAdvice::cause));
+        return ConditionResult.metIfPresent(staleCaAdvice(evidence).map(TlsAdvice::cause));
     }
 
     static List<String> staleCaRemedy(Evidence evidence) {

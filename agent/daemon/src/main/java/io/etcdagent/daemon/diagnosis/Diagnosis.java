@@ -46,7 +46,8 @@ final class Diagnosis {
     private Diagnosis() {}
 
     static DiagnosisReport of(Evidence evidence) {
-        Map<DiagnosisId, String> loggedLines = findLoggedFailures(evidence.log().relevantInvocation());
+        Map<DiagnosisId, String> loggedLines =
+                findFailureLogLines(evidence.log().relevantInvocation());
         Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line, 0, 0));
         List<Match> matches = new ArrayList<>();
         List<RuledOutView> ruledOut = new ArrayList<>();
@@ -75,11 +76,11 @@ final class Diagnosis {
                 }
             }
         }
-        List<Match> relevant = matches.stream()
+        List<Match> relevantMatches = matches.stream()
                 .filter(match -> !isRedundant(match, matches, evidence))
                 .sorted(Comparator.comparing(match -> match.failure().severity()))
                 .toList();
-        boolean canStart = relevant.stream().noneMatch(Match::forbidsStart);
+        boolean canStart = relevantMatches.stream().noneMatch(Match::forbidsStart);
         String memberStatus = evidence.notServing().message();
         String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
         return new DiagnosisReport(
@@ -88,7 +89,7 @@ final class Diagnosis {
                 evidence.node().host(),
                 evidence.notServing().isUnmet(),
                 summary,
-                relevant.stream()
+                relevantMatches.stream()
                         .map(match -> toView(match, canStart, evidence))
                         .toList(),
                 List.copyOf(ruledOut),
@@ -125,10 +126,10 @@ final class Diagnosis {
     }
 
     /** Returns the latest log line for each failure that the log mentions. */
-    private static Map<DiagnosisId, String> findLoggedFailures(InvocationLog invocation) {
+    private static Map<DiagnosisId, String> findFailureLogLines(InvocationLog invocation) {
         Map<DiagnosisId, String> loggedLines = new EnumMap<>(DiagnosisId.class);
         for (String line : invocation.linesSinceMembershipChange()) {
-            FailureCatalog.findMention(line)
+            FailureCatalog.findLogMatch(line)
                     .ifPresent(mention -> loggedLines.put(
                             mention.failure().id(), EtcdLog.truncate(line, mention.from(), mention.to())));
         }
@@ -157,9 +158,9 @@ final class Diagnosis {
         List<String> steps = new ArrayList<>();
         failure.advice().forEach(advice -> steps.addAll(advice.steps(evidence)));
         String warning = failure.warning();
-        if (failure.thenStart() && canStart) {
+        if (failure.suggestStart() && canStart) {
             steps.add(NextSteps.start(evidence));
-        } else if (failure.thenStart()) {
+        } else if (failure.suggestStart()) {
             warning = "Do not start etcd. Fix this before you replace the member, or the new member will fail too.";
         }
         RecoveryAdvice recovery = failure.recovery();

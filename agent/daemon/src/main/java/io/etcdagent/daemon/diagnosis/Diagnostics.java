@@ -86,17 +86,17 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
             skippedChecks.add("Cannot read the unit state: " + observation.unitFailureMessage());
         }
         UnitState unitState = observation.unit().orElse(null);
-        boolean down = unitState != null && unitState.mainPid() == 0;
+        boolean etcdDown = unitState != null && unitState.mainPid() == 0;
         EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);
-        if (!down && member.isPresent()) {
+        if (!etcdDown && member.isPresent()) {
             log = dropStaleCertificateErrors(log, member.get());
         }
         InvocationLog invocation = log.relevantInvocation();
-        Optional<FileChange> change = down && !invocation.lines().isEmpty()
+        Optional<FileChange> change = etcdDown && !invocation.lines().isEmpty()
                 ? findChangeAfterExit(invocation, observation.unit().flatMap(UnitState::since), member, skippedChecks)
                 : Optional.empty();
         boolean checkDatabase = change.isEmpty() && isUnexplainedCrash(invocation);
-        Optional<DiskEvidence> disk = member.map(config -> diskReader.read(config, down, checkDatabase));
+        Optional<DiskEvidence> disk = member.map(config -> diskReader.read(config, etcdDown, checkDatabase));
         disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
         return Diagnosis.of(new Evidence(
                 node,
@@ -113,7 +113,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     private static boolean isUnexplainedCrash(InvocationLog invocation) {
         return invocation.hasCrashed()
                 && invocation.stage() != InvocationLog.Stage.CONFIGURING
-                && invocation.exitLine().flatMap(FailureCatalog::findMention).isEmpty();
+                && invocation.exitLine().flatMap(FailureCatalog::findLogMatch).isEmpty();
     }
 
     /**
@@ -130,15 +130,16 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
         Optional<Instant> exitedAt = downSince.map(since -> since.plusSeconds(1));
         Optional<Instant> failedAt =
                 invocation.exitLine().flatMap(InvocationLog::parseTimestamp).or(() -> exitedAt);
-        List<Path> settings = new ArrayList<>(member.map(Diagnostics::tlsFiles).orElse(List.of()));
+        List<Path> settingsFiles =
+                new ArrayList<>(member.map(Diagnostics::tlsFiles).orElse(List.of()));
         try {
-            settings.addAll(unit.settingsFiles());
+            settingsFiles.addAll(unit.settingsFiles());
         } catch (UnitException e) {
             skippedChecks.add("Cannot determine whether etcd's settings have changed: " + e.getMessage());
         }
-        member.flatMap(LocalMember::logFile).ifPresent(settings::remove);
+        member.flatMap(LocalMember::logFile).ifPresent(settingsFiles::remove);
         // etcd writes to its data until the process exits.
-        return findChangeAfter(failedAt, settings)
+        return findChangeAfter(failedAt, settingsFiles)
                 .or(() -> findChangeAfter(
                         exitedAt, member.map(DiskReader::dataFiles).orElse(List.of())));
     }
@@ -204,8 +205,8 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
      * Returns whether systemd restarted etcd too recently for it to have failed again, and it was not stopped since.
      */
     private static boolean isRecentlyAutoRestarted(UnitState state, Instant now) {
-        boolean recent = state.since().isPresent()
+        boolean isRecent = state.since().isPresent()
                 && Duration.between(state.since().get(), now).compareTo(MAX_RESTART_AGE) < 0;
-        return state.restarts() > 0 && recent && state.activeState() != ActiveState.INACTIVE;
+        return state.restarts() > 0 && isRecent && state.activeState() != ActiveState.INACTIVE;
     }
 }

@@ -76,7 +76,7 @@ record DiskEvidence(
                 };
     }
 
-    private static ConditionResult testContents(Evidence evidence, Predicate<DiskEvidence> predicate) {
+    private static ConditionResult evaluateContents(Evidence evidence, Predicate<DiskEvidence> predicate) {
         return evaluate(
                 evidence,
                 disk -> disk.state == DirectoryState.UNREADABLE
@@ -89,7 +89,7 @@ record DiskEvidence(
      * directory is empty.
      */
     static ConditionResult dataPresent(Evidence evidence) {
-        return testContents(evidence, DiskEvidence::hasData);
+        return evaluateContents(evidence, DiskEvidence::hasData);
     }
 
     private boolean hasData() {
@@ -106,24 +106,24 @@ record DiskEvidence(
     }
 
     /** Met if the disk does not contradict a log line that reports missing data. */
-    static ConditionResult noHistory(Evidence evidence) {
-        return testContents(
+    static ConditionResult noRaftHistory(Evidence evidence) {
+        return evaluateContents(
                 evidence, disk -> !disk.hasData() || (disk.snapshotIndex.isEmpty() && !disk.hasWalEntries()));
     }
 
     static ConditionResult directoryMissing(Evidence evidence) {
-        return testContents(evidence, disk -> disk.state == DirectoryState.MISSING);
+        return evaluateContents(evidence, disk -> disk.state == DirectoryState.MISSING);
     }
 
     static ConditionResult databaseCorrupt(Evidence evidence) {
-        return ConditionResult.proven(evidence.disk().flatMap(DiskEvidence::databaseCorruption));
+        return ConditionResult.metIfPresent(evidence.disk().flatMap(DiskEvidence::databaseCorruption));
     }
 
-    static ConditionResult unreadable(Evidence evidence) {
+    static ConditionResult directoryUnreadable(Evidence evidence) {
         return evaluate(evidence, disk -> ConditionResult.of(disk.state == DirectoryState.UNREADABLE, disk.describe()));
     }
 
-    static ConditionResult full(Evidence evidence) {
+    static ConditionResult diskFull(Evidence evidence) {
         return evaluate(
                 evidence,
                 disk -> disk.freeBytes.isEmpty()
@@ -134,8 +134,9 @@ record DiskEvidence(
                                         + " MB free; a new WAL segment needs 64 MB."));
     }
 
-    private static ConditionResult proveFromWal(Evidence evidence, Function<WalSummary, Optional<String>> proof) {
-        return ConditionResult.proven(evidence.disk().flatMap(DiskEvidence::wal).flatMap(proof));
+    private static ConditionResult evaluateWal(Evidence evidence, Function<WalSummary, Optional<String>> proof) {
+        return ConditionResult.metIfPresent(
+                evidence.disk().flatMap(DiskEvidence::wal).flatMap(proof));
     }
 
     static ConditionResult walCorrupt(Evidence evidence) {
@@ -153,7 +154,7 @@ record DiskEvidence(
 
     /** Considers only corruption that prevents a start. etcd itself repairs a torn write at the end of the WAL. */
     private static ConditionResult findWalCorruption(Evidence evidence, String description, List<Kind> kinds) {
-        return proveFromWal(
+        return evaluateWal(
                 evidence,
                 summary -> summary.corruptions().stream()
                         .filter(corruption -> corruption.etcdAction() == WalCorruption.EtcdAction.REFUSE
@@ -171,7 +172,7 @@ record DiskEvidence(
     }
 
     static ConditionResult memberIdMismatch(Evidence evidence) {
-        return ConditionResult.proven(evidence.disk()
+        return ConditionResult.metIfPresent(evidence.disk()
                 .flatMap(disk -> disk.walOwner(evidence.cluster()))
                 .filter(owner -> !evidence.isLocal(owner))
                 .map(owner -> "The WAL belongs to member "
@@ -185,7 +186,7 @@ record DiskEvidence(
         Optional<ClusterMismatch> mismatch = evidence.cluster().clusterMismatch();
         return mismatch.isPresent()
                 ? ConditionResult.met(mismatch.get().describe())
-                : proveFromWal(
+                : evaluateWal(
                         evidence,
                         summary -> summary.identity()
                                 .map(owner -> new ClusterId(owner.clusterId()))
@@ -198,7 +199,7 @@ record DiskEvidence(
     }
 
     /** Met if the local data belongs to another cluster while the recorded cluster has a quorum without this member. */
-    static ConditionResult stray(Evidence evidence) {
+    static ConditionResult dataFromOtherCluster(Evidence evidence) {
         return evidence.quorumWithoutMember().isMet() ? clusterIdMismatch(evidence) : evidence.quorumWithoutMember();
     }
 
@@ -209,7 +210,7 @@ record DiskEvidence(
                         evidence.cluster().rolledBackMembers().get(id)));
         return rollback.isPresent()
                 ? ConditionResult.met(rollback.get() + ".")
-                : proveFromWal(
+                : evaluateWal(
                         evidence,
                         summary -> summary.identity()
                                 .map(owner -> new MemberId(owner.memberId()))

@@ -46,7 +46,7 @@ public final class DiskReader {
     // A diagnosis may be requested every few seconds, so results are cached until the files change.
     private Map<Path, Map<String, Object>> cachedFingerprints = Map.of();
     private @Nullable WalSummary cachedWal;
-    private @Nullable FileChange checkedDatabase;
+    private @Nullable FileChange checkedDatabaseVersion;
     private @Nullable String databaseCorruption;
 
     public DiskReader(LockTable locks, LongSupplier nanoClock) {
@@ -119,8 +119,8 @@ public final class DiskReader {
     /** Runs the same check as {@code db check}. Returns empty if the file is intact or the check timed out. */
     private synchronized Optional<String> findDatabaseCorruption(Path file) {
         FileChange version = FileChange.latest(List.of(file)).orElse(null);
-        if (!Objects.equals(version, checkedDatabase)) {
-            checkedDatabase = version;
+        if (!Objects.equals(version, checkedDatabaseVersion)) {
+            checkedDatabaseVersion = version;
             databaseCorruption = checkDatabase(file).orElse(null);
         }
         return Optional.ofNullable(databaseCorruption)

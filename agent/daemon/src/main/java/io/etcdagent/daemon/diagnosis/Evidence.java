@@ -81,7 +81,7 @@ record Evidence(
         }
 
         /** Returns MET if there is a message, and UNKNOWN otherwise, because the absence of a proof shows nothing. */
-        static ConditionResult proven(Optional<String> message) {
+        static ConditionResult metIfPresent(Optional<String> message) {
             return message.map(ConditionResult::met).orElseGet(() -> unknown("No evidence was found."));
         }
 
@@ -231,7 +231,7 @@ record Evidence(
     }
 
     /** Without a quorum, etcd continuously logs secondary errors, and its alarms are unreadable. */
-    ConditionResult noVoterServes() {
+    ConditionResult noServingVoter() {
         return ConditionResult.of(
                 cluster().members().isPresent() && cluster().servingVoters().isEmpty(), "No voter is serving.");
     }
@@ -246,7 +246,7 @@ record Evidence(
     }
 
     /** Unknown unless a quorum confirms the member list, because a stale list does not show removals. */
-    ConditionResult listed() {
+    ConditionResult inMemberList() {
         Optional<MemberId> id = localId();
         if (id.isEmpty() || cluster().members().isEmpty()) {
             return ConditionResult.unknown("The member ID or the member list is unavailable.");
@@ -266,7 +266,7 @@ record Evidence(
      * Met if the member has run before and therefore must have data. Does not require a quorum. Unmet while an
      * unstarted member has the local peer URL.
      */
-    ConditionResult hasJoined() {
+    ConditionResult previouslyJoined() {
         if (localId().isEmpty()) {
             return ConditionResult.unknown("This agent has never observed the member.");
         }
@@ -278,10 +278,10 @@ record Evidence(
     }
 
     ConditionResult quorumWithoutMember() {
-        List<Member> serving = cluster().servingVoters();
-        return serving.isEmpty() || cluster().isListStale()
+        List<Member> servingVoters = cluster().servingVoters();
+        return servingVoters.isEmpty() || cluster().isListStale()
                 ? ConditionResult.unmet("The member list is not confirmed by a quorum.")
-                : ConditionResult.met(serving.stream().map(Member::label).collect(Collectors.joining(", "))
+                : ConditionResult.met(servingVoters.stream().map(Member::label).collect(Collectors.joining(", "))
                         + " form the quorum of cluster "
                         + cluster().members().orElseThrow().clusterId().hex() + ".");
     }
@@ -294,26 +294,26 @@ record Evidence(
         if (list == null) {
             return ConditionResult.unknown("Cannot determine the quorum: no member list is available.");
         }
-        int voters = list.voters().size();
-        int serving = cluster().servingVoters().size();
-        if (serving > 0) {
-            return ConditionResult.unmet(
-                    "The cluster has a quorum: " + serving + " of " + voters + " voters serve linearizable reads.");
+        int voterCount = list.voters().size();
+        int servingCount = cluster().servingVoters().size();
+        if (servingCount > 0) {
+            return ConditionResult.unmet("The cluster has a quorum: " + servingCount + " of " + voterCount
+                    + " voters serve linearizable reads.");
         }
-        long possiblyAlive =
+        long possiblyAliveCount =
                 list.voters().stream().filter(voter -> !isDead(voter)).count();
         List<MemberStatus> statuses = List.copyOf(cluster().statusByMember().values());
         boolean leaderless = !statuses.isEmpty()
                 && statuses.stream().allMatch(status -> status.leader().isNone());
-        return possiblyAlive < list.quorum() || leaderless
+        return possiblyAliveCount < list.quorum() || leaderless
                 ? ConditionResult.met(
-                        "A quorum requires " + list.quorum() + " of " + voters + " voters. " + describeVoters(list))
+                        "A quorum requires " + list.quorum() + " of " + voterCount + " voters. " + describeVoters(list))
                 : ConditionResult.unmet("The members may have a quorum. " + describeVoters(list));
     }
 
     /** Met if no voter serves this agent but the loss of the quorum is unproven. */
     ConditionResult quorumUnknown() {
-        return ConditionResult.proven(cluster()
+        return ConditionResult.metIfPresent(cluster()
                 .members()
                 .filter(list ->
                         cluster().servingVoters().isEmpty() && !noQuorum().isMet())
@@ -333,17 +333,17 @@ record Evidence(
         };
     }
 
-    static Condition alarm(String kind) {
+    static Condition alarmActive(String kind) {
         return evidence -> {
             // Before 3.6, etcd raises CORRUPT with member ID 0.
-            String raisedBy = evidence.cluster().alarms().stream()
-                    .filter(alarm -> alarm.kind().equals(kind))
-                    .map(alarm -> alarm.member().isNone()
+            String affectedMembers = evidence.cluster().alarms().stream()
+                    .filter(alarmActive -> alarmActive.kind().equals(kind))
+                    .map(alarmActive -> alarmActive.member().isNone()
                             ? "an unspecified member (etcd does not report which member differs)"
-                            : evidence.cluster().label(alarm.member()))
+                            : evidence.cluster().label(alarmActive.member()))
                     .collect(Collectors.joining(", "));
-            if (!raisedBy.isEmpty()) {
-                return ConditionResult.met("The " + kind + " alarm is active for " + raisedBy + ".");
+            if (!affectedMembers.isEmpty()) {
+                return ConditionResult.met("The " + kind + " alarm is active for " + affectedMembers + ".");
             }
             return evidence.cluster()
                     .alarmsFailure()
@@ -364,7 +364,7 @@ record Evidence(
 
     ConditionResult certificateInvalid() {
         Instant now = observation.observedAt();
-        return ConditionResult.proven(localConfig
+        return ConditionResult.metIfPresent(localConfig
                 .flatMap(LocalMember::serverCertificate)
                 .flatMap(certificate -> certificate
                         .first()
@@ -389,7 +389,7 @@ record Evidence(
         return node.unitName() + " is " + state.describe() + ", result " + state.result() + restarts + ".";
     }
 
-    private ConditionResult testUnit(Predicate<UnitState> predicate) {
+    private ConditionResult evaluateUnit(Predicate<UnitState> predicate) {
         return observation
                 .unit()
                 .map(state -> ConditionResult.of(predicate.test(state), describeUnit()))
@@ -397,24 +397,24 @@ record Evidence(
     }
 
     ConditionResult unitStopped() {
-        return testUnit(state ->
+        return evaluateUnit(state ->
                 state.activeState() == ActiveState.INACTIVE && state.result().equals("success"));
     }
 
     ConditionResult unitKilled() {
-        return testUnit(state -> !state.isActive()
+        return evaluateUnit(state -> !state.isActive()
                 && (state.result().equals("oom-kill") || (state.result().equals("signal") && state.exitStatus() == 9)));
     }
 
     /** Met if the unit is down with the given systemd {@code Result}. */
     static Condition unitResult(String result) {
-        return evidence ->
-                evidence.testUnit(state -> !state.isActive() && state.result().equals(result));
+        return evidence -> evidence.evaluateUnit(
+                state -> !state.isActive() && state.result().equals(result));
     }
 
     /** Met if reading the unit's state failed with one of the given kinds of error. */
     static Condition unitFailure(UnitException.Kind... kinds) {
-        return evidence -> ConditionResult.proven(evidence.observation()
+        return evidence -> ConditionResult.metIfPresent(evidence.observation()
                 .unitFailure()
                 .filter(e -> List.of(kinds).contains(e.kind()))
                 .map(e -> e.getMessage() + "."));
@@ -433,7 +433,7 @@ record Evidence(
      * of 200 or higher (systemd.exec(5), "Process Exit Codes").
      */
     ConditionResult unitSetupFailed() {
-        return ConditionResult.proven(observation
+        return ConditionResult.metIfPresent(observation
                 .unit()
                 .filter(state -> !state.isActive() && state.result().equals("exit-code"))
                 .map(UnitState::exitStatus)

@@ -23,7 +23,7 @@ final class ExitEvidence {
         return invocation.exitLine().or(() -> failed ? invocation.lastMessage() : Optional.empty());
     }
 
-    static ConditionResult exited(Evidence evidence) {
+    static ConditionResult exitedWithError(Evidence evidence) {
         return exitLine(evidence).isPresent()
                 ? evidence.notServing()
                 : ConditionResult.unmet("etcd has logged no fatal error.");
@@ -31,7 +31,7 @@ final class ExitEvidence {
 
     static ConditionResult exitedBeforeOpeningData(Evidence evidence) {
         return evidence.invocationLog().stage() == Stage.CONFIGURING
-                ? exited(evidence)
+                ? exitedWithError(evidence)
                 : ConditionResult.unmet("etcd may have opened its data.");
     }
 
@@ -39,7 +39,7 @@ final class ExitEvidence {
         return evidence.invocationLog().stage() == Stage.LOADING_DATA
                         && evidence.invocationLog().hasCrashed()
                         && DiskEvidence.dataPresent(evidence).isMet()
-                ? exited(evidence)
+                ? exitedWithError(evidence)
                 : ConditionResult.unmet("etcd did not crash while loading its data.");
     }
 
@@ -54,7 +54,7 @@ final class ExitEvidence {
     /** Met if etcd cannot create its default data directory, which therefore never held the member's data. */
     static ConditionResult needsDataDirectorySetting(Evidence evidence) {
         return cannotCreateDataDirectory(evidence).isMet()
-                ? ConditionResult.proven(evidence.localConfig()
+                ? ConditionResult.metIfPresent(evidence.localConfig()
                         .map(LocalMember::settings)
                         .filter(settings -> settings.get("data-dir").isEmpty())
                         .map(settings -> "By default, etcd uses NAME.etcd in its working directory, "
@@ -63,7 +63,7 @@ final class ExitEvidence {
     }
 
     static ConditionResult httpsWithoutCertificate(Evidence evidence) {
-        return ConditionResult.proven(evidence.localConfig()
+        return ConditionResult.metIfPresent(evidence.localConfig()
                 .map(LocalMember::settings)
                 .flatMap(settings -> findMissingCertificate(settings, "listen-peer-urls", "peer-")
                         .or(() -> findMissingCertificate(settings, "listen-client-urls", ""))));
@@ -83,7 +83,7 @@ final class ExitEvidence {
     }
 
     static ConditionResult changedSinceExit(Evidence evidence) {
-        return ConditionResult.proven(evidence.change()
+        return ConditionResult.metIfPresent(evidence.change()
                 .filter(change -> !evidence.unitStopped().isMet())
                 .map(FileChange::describe));
     }

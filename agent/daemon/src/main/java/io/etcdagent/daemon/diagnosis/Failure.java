@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * @param description what is wrong
  * @param explanation background that links the evidence to the description
  * @param advice the next steps. If a recovery is recommended, the steps that precede it
- * @param thenStart whether to suggest a start as the last step, provided that the data is usable
+ * @param suggestStart whether to suggest a start as the last step, provided that the data is usable
  * @param warning what not to do
  * @param recovery whether replacing the member fixes the failure, provided that all conditions are met
  */
@@ -35,7 +35,7 @@ record Failure(
         String description,
         @Nullable String explanation,
         List<Advice> advice,
-        boolean thenStart,
+        boolean suggestStart,
         String warning,
         RecoveryAdvice recovery) {
 
@@ -51,7 +51,7 @@ record Failure(
         /** etcd is down although it could run, or it runs but cannot participate in the cluster. */
         BLOCKING,
         /** etcd works, but some requests are rejected or a failure is imminent. */
-        IMPAIRING,
+        DEGRADED,
         /** etcd works, but the finding deserves attention. */
         HINT
     }
@@ -83,7 +83,7 @@ record Failure(
         private final List<Advice> advice = new ArrayList<>();
         private Kind kind = Kind.CAUSE;
         private List<Condition> exclusions = List.of();
-        private boolean thenStart;
+        private boolean suggestStart;
         private List<Condition> preconditions = List.of(Evidence::notServing);
         private List<Condition> proof = List.of();
         private String description = "";
@@ -145,8 +145,8 @@ record Failure(
             return this;
         }
 
-        Builder thenStart() {
-            thenStart = true;
+        Builder suggestStart() {
+            suggestStart = true;
             return this;
         }
 
@@ -162,7 +162,7 @@ record Failure(
                     description,
                     explanation,
                     advice,
-                    thenStart,
+                    suggestStart,
                     text,
                     recovery);
         }

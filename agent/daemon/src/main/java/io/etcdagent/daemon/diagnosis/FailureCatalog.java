@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
-import static io.etcdagent.daemon.diagnosis.Evidence.alarm;
+import static io.etcdagent.daemon.diagnosis.Evidence.alarmActive;
 import static io.etcdagent.daemon.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.diagnosis.Evidence.unitFailure;
 import static io.etcdagent.daemon.diagnosis.Evidence.unitResult;
@@ -9,9 +9,9 @@ import static io.etcdagent.daemon.diagnosis.Failure.Kind.EXIT;
 import static io.etcdagent.daemon.diagnosis.Failure.Kind.FALLBACK;
 import static io.etcdagent.daemon.diagnosis.Failure.Kind.UNIT_STATE;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.BLOCKING;
+import static io.etcdagent.daemon.diagnosis.Failure.Severity.DEGRADED;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.FATAL;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.HINT;
-import static io.etcdagent.daemon.diagnosis.Failure.Severity.IMPAIRING;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMENDED;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
@@ -61,14 +61,14 @@ final class FailureCatalog {
                     .describe("{member} was stopped for maintenance by this agent.")
                     .explain("The member stays down until an operator starts it.")
                     .nextStep("Finish the maintenance.")
-                    .thenStart()
+                    .suggestStart()
                     .warning(
                             "Do not start {unit} with systemctl: the disruption record would remain.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
                     .nextStep("Find out why it was masked, then run: systemctl unmask {unit}")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not unmask the unit while its data is under maintenance.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
@@ -81,8 +81,9 @@ final class FailureCatalog {
             failure(DiagnosisId.WIPED, FATAL)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
                     .logPatterns("member [0-9a-f]+ has already been bootstrapped")
-                    .preconditions(Evidence::notServing, DiskEvidence::noHistory, not(Evidence::peersExpectAnotherId))
-                    .provenBy(Evidence::notServing, not(DiskEvidence::dataPresent), Evidence::hasJoined)
+                    .preconditions(
+                            Evidence::notServing, DiskEvidence::noRaftHistory, not(Evidence::peersExpectAnotherId))
+                    .provenBy(Evidence::notServing, not(DiskEvidence::dataPresent), Evidence::previouslyJoined)
                     .unless(ExitEvidence::needsDataDirectorySetting)
                     .describe("The data of {member} is missing.")
                     .explain(
@@ -97,7 +98,7 @@ final class FailureCatalog {
                     .describe("systemd could not execute etcd, so etcd has logged nothing.")
                     .nextStep("Correct the setting, or create the missing path, user or group: systemctl cat {unit}")
                     .nextStep("Reload the unit: systemctl daemon-reload")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.KILLED, BLOCKING)
                     .kind(UNIT_STATE)
@@ -105,38 +106,38 @@ final class FailureCatalog {
                     .describe("{member} is down because its process was killed.")
                     .explain("SIGKILL is sent by another process or by the kernel's OOM killer.")
                     .nextStep("Find the cause: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not modify {data}: killing etcd does not corrupt its data.", NOT_RECOMMENDED),
-            failure(DiagnosisId.START_TIMED_OUT, IMPAIRING)
+            failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))
                     .describe("systemd timed out waiting for {unit} to become ready.")
                     .explain(
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
                     .nextStep("If other members are down too, run on their hosts: etcd-agentctl diagnose")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not wipe any data because of this.", NOT_RECOMMENDED),
-            failure(DiagnosisId.START_LIMIT, IMPAIRING)
+            failure(DiagnosisId.START_LIMIT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("start-limit-hit"))
                     .describe("{unit} has reached its start limit, so systemd no longer restarts it.")
                     .explain("This is a consequence of repeated exits.")
                     .nextStep("Find and fix the cause of the exits: {log}")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
                     .describe("{member} is down because {unit} was stopped externally or was never started.")
                     .nextStep("Find out who stopped it: {status}")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not replace a member that only needs to be started.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .describe("{member} is down and has not been started since its settings or files changed.")
                     .nextStep("See why it exited before the change: {log}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(
                             "Do not replace the member based on errors that were logged before the change.",
                             NOT_RECOMMENDED),
@@ -144,11 +145,11 @@ final class FailureCatalog {
             // Data and disk
             failure(DiagnosisId.STRAY_MEMBER, FATAL)
                     .kind(DATA)
-                    .provenBy(DiskEvidence::stray, Evidence::quorumWithoutMember)
+                    .provenBy(DiskEvidence::dataFromOtherCluster, Evidence::quorumWithoutMember)
                     .describe("The local etcd has data from a different cluster than the other members.")
                     .explain(
                             "Restoring a snapshot on one host creates a separate cluster. Writes to that cluster exist only in the local data.")
-                    .nextStep(NextSteps::replaceStray)
+                    .nextStep(NextSteps::replaceStrayMember)
                     .warning(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
             failure(DiagnosisId.DATA_DIR_NOT_SET, FATAL)
                     .kind(EXIT)
@@ -156,7 +157,7 @@ final class FailureCatalog {
                     .describe("No data directory is set, and etcd cannot create the default, {data}.")
                     .nextStep(
                             "Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_DIR_MISSING, FATAL)
                     .kind(EXIT)
@@ -165,7 +166,7 @@ final class FailureCatalog {
                     .describe("etcd cannot create {data}.")
                     .nextStep(
                             "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.ROLLED_BACK, FATAL)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
@@ -231,7 +232,7 @@ final class FailureCatalog {
                     .logPatterns("error listing data dir")
                     .logPatterns("create snapshot directory error")
                     .logPatterns("directory .*,? .*does(?:n't| not) have (?:the )?expected permission.*refus")
-                    .provenBy(Evidence::notServing, DiskEvidence::unreadable)
+                    .provenBy(Evidence::notServing, DiskEvidence::directoryUnreadable)
                     .unless(ExitEvidence::cannotCreateDataDirectory)
                     .describe("etcd does not have permission to read or write {data}.")
                     .explain(
@@ -239,15 +240,15 @@ final class FailureCatalog {
                     .nextStep(
                             "Compare the owner with the unit's user: ls -lnR {data} | head -30; systemctl show -p User {unit}")
                     .nextStep("Change the owner to etcd's user with chown -R.")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FULL, FATAL)
                     .logPatterns("no space left on device", "disk quota exceeded")
-                    .preconditions(DiskEvidence::full)
-                    .provenBy(Evidence::notServing, DiskEvidence::full)
+                    .preconditions(DiskEvidence::diskFull)
+                    .provenBy(Evidence::notServing, DiskEvidence::diskFull)
                     .describe("The file system of {data} is full.")
                     .nextStep("Free space by deleting files that do not belong to etcd. To check: df -h {data}")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logPatterns("input/output error", "read-only file system", "structure needs cleaning")
@@ -295,20 +296,20 @@ final class FailureCatalog {
                     .describe("Another process is already listening on an address of {member}.")
                     .nextStep("Find the process: ss -ltnp")
                     .nextStep("Stop that process, or change etcd's listen URLs: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.ADDRESS_NOT_AVAILABLE, FATAL)
                     .logPatterns("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
                     .describe("{member} is configured to listen on an address that this host does not have.")
                     .nextStep("List the host's addresses: ip -br address")
                     .nextStep("Correct etcd's listen URLs: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)
                     .logPatterns("PEM inputs may have been switched")
                     .describe("The certificate and key files of {member} are swapped.")
                     .nextStep("Swap --cert-file and --key-file: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
                     .kind(EXIT)
@@ -317,7 +318,7 @@ final class FailureCatalog {
                     .explain(
                             "In a config file, the keys are cert-file and key-file under both client-transport-security and peer-transport-security. etcd ignores other names.")
                     .nextStep("Set the certificate and the key: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
                     .logPatterns(
@@ -327,7 +328,7 @@ final class FailureCatalog {
                     .explain(
                             "etcd creates the directory under a temporary name and renames it, which fails for a mount point.")
                     .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
             failure(DiagnosisId.TLS_FILES, FATAL)
                     .logPatterns(
@@ -338,14 +339,14 @@ final class FailureCatalog {
                     .logPatterns("could not get certs")
                     .describe("A certificate or key file of etcd is missing or unreadable, or the key does not match.")
                     .nextStep("Check the configured files, and make them readable by etcd's user: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logPatterns("couldn't find local name \\\\?\"[^\"]*\\\\?\" in the initial cluster configuration")
                     .describe("ETCD_NAME does not appear in ETCD_INITIAL_CLUSTER.")
                     .nextStep("List the member names: etcd-agentctl members")
                     .nextStep("Correct the settings: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logPatterns("--initial-cluster has .* but missing from --initial-advertise-peer-urls")
@@ -355,7 +356,7 @@ final class FailureCatalog {
                             "ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
                     .nextStep("List the peer URLs, on another node: etcdctl member list")
                     .nextStep("Correct the settings: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
@@ -373,7 +374,7 @@ final class FailureCatalog {
                     .nextStep(
                             "If a rolling restart is upgrading the cluster, abort it first: etcd-agentctl rollout abort")
                     .nextStep("Reinstall the previous etcd version on this host, which can use the existing data.")
-                    .thenStart()
+                    .suggestStart()
                     .warning(
                             "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide).",
                             NOT_RECOMMENDED),
@@ -385,7 +386,7 @@ final class FailureCatalog {
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
                     .nextStep("Compare the versions: etcd --version; etcd-agentctl members")
                     .nextStep("Install the version that the other members run.")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
 
             // Membership
@@ -394,12 +395,12 @@ final class FailureCatalog {
                     .describe("This etcd version crashes when it applies a member removal a second time.")
                     .explain("This is a bug in etcd 3.3 and 3.5.0 (etcd-io/etcd#13119). The data is intact.")
                     .nextStep("Install a newer patch version, which can use the existing data.")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not replace the member before you have tried the upgrade.", OPERATOR_DECISION),
             failure(DiagnosisId.REMOVED, FATAL)
                     .logPatterns("the member has been permanently removed from the cluster")
                     .logPatterns("data-dir used by this member must be removed")
-                    .definedBy(Evidence::notServing, not(Evidence::listed))
+                    .definedBy(Evidence::notServing, not(Evidence::inMemberList))
                     .describe("{member} was removed from the cluster and cannot rejoin with the same ID.")
                     .explain("A removed member exits with status 0, and systemd may keep restarting it.")
                     .nextStep("If the removal was intended: systemctl disable --now {unit}")
@@ -432,7 +433,7 @@ final class FailureCatalog {
                     .warning("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
-                    .unless(DiskEvidence::stray)
+                    .unless(DiskEvidence::dataFromOtherCluster)
                     .describe("Two clusters are accepting writes, and their data is diverging.")
                     .nextStep(ClusterEvidence::splitRemedy)
                     .warning("Do not restart members until only one cluster is left.", OPERATOR_DECISION),
@@ -453,7 +454,7 @@ final class FailureCatalog {
                     .logPatterns("request sent was ignored .*cluster ID mismatch")
                     .preconditions(Evidence::anyMemberUnidentified)
                     .provenBy(DiskEvidence::clusterIdMismatch)
-                    .unless(DiskEvidence::stray)
+                    .unless(DiskEvidence::dataFromOtherCluster)
                     .describe("The local etcd or one of its peers belongs to a different cluster.")
                     .explain(
                             "The cluster ID is derived from the initial members and the token. It differs if the data is from another cluster or the member was started with ETCD_INITIAL_CLUSTER_STATE=new.")
@@ -473,14 +474,14 @@ final class FailureCatalog {
                     .nextStep(
                             "If the data is wrong, restore this node's data or replace the member: {stop}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
                     .warning("Do not run two members on copies of the same data.", OPERATOR_DECISION),
-            failure(DiagnosisId.MEMBER_NOT_STARTED, IMPAIRING)
+            failure(DiagnosisId.MEMBER_NOT_STARTED, DEGRADED)
                     .logPatterns("re-configuration failed due to not enough started members")
                     .logPatterns("rejecting member (?:add|remove|promote).*not enough healthy members")
                     .logPatterns("not enough started members, rejecting")
                     .logPatterns("started member will be less than quorum")
                     .definedBy(Evidence::unstartedMember)
                     .describe("A member was added but never started, which blocks restarts and recoveries.")
-                    .nextStep(NextSteps::resolveUnstarted)
+                    .nextStep(NextSteps::resolveUnstartedMembers)
                     .warning("Do not stop another member until this is resolved.", OPERATOR_DECISION),
 
             // TLS
@@ -516,7 +517,7 @@ final class FailureCatalog {
                     .nextStep("List the covered names: openssl x509 -in FILE -noout -ext subjectAltName")
                     .nextStep("Reissue the certificate with every name and address of the member.")
                     .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
-            failure(DiagnosisId.TLS_REJECTED, IMPAIRING)
+            failure(DiagnosisId.TLS_REJECTED, DEGRADED)
                     .logPatterns("rejected connection.*(?:tls|x509|remote error)")
                     .logPatterns("remote error: tls: ")
                     .logPatterns("tls: first record does not look like a TLS handshake")
@@ -558,8 +559,8 @@ final class FailureCatalog {
                     .logPatterns("revision from follower must be less than or equal to leader's")
                     .logPatterns("[Dd]etected compaction hash mismatch")
                     .logPatterns("mismatched hashes \\d+ and \\d+ for revision")
-                    .definedBy(alarm("CORRUPT"))
-                    .unless(Evidence::noVoterServes)
+                    .definedBy(alarmActive("CORRUPT"))
+                    .unless(Evidence::noServingVoter)
                     .describe(
                             "The members have inconsistent data, and etcd rejects writes until the CORRUPT alarm is disarmed.")
                     .nextStep("Compare the members: {etcdctl} endpoint hashkv")
@@ -574,8 +575,8 @@ final class FailureCatalog {
                     .logPatterns("mvcc: database space exceeded")
                     .logPatterns("exceeded backend quota")
                     .logPatterns("alarm NOSPACE raised", "alarm raised.*NOSPACE")
-                    .definedBy(alarm("NOSPACE"))
-                    .unless(Evidence::noVoterServes)
+                    .definedBy(alarmActive("NOSPACE"))
+                    .unless(Evidence::noServingVoter)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
                     .nextStep(NextSteps::repairOthersFirst)
                     .nextStep("Preview the compaction and defragmentation: etcd-agentctl alarms clear --dry-run")
@@ -590,7 +591,7 @@ final class FailureCatalog {
                     .logPatterns(
                             "prober detected unhealthy status", "health check for peer [0-9a-f]+ could not connect")
                     .preconditions(Evidence::otherMemberNotServing)
-                    .unless(Evidence::noVoterServes)
+                    .unless(Evidence::noServingVoter)
                     .describe("etcd cannot reach another member.")
                     .nextStep("On that member's host: etcd-agentctl diagnose")
                     .warning("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
@@ -600,7 +601,7 @@ final class FailureCatalog {
                     .logPatterns("sync duration of .*, expected less than")
                     .logPatterns("apply request took too long")
                     .logPatterns("took too long \\(.*\\) to execute")
-                    .unless(Evidence::noVoterServes)
+                    .unless(Evidence::noServingVoter)
                     .describe("The disk or CPU of this host is too slow for etcd.")
                     .nextStep("Check the disk load: iostat -x 1 5")
                     .nextStep("Move other workloads off this disk, or move etcd to a faster disk.")
@@ -612,7 +613,7 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
                     .describe("etcd exited before opening its data, so the cause is in its settings or on its host.")
                     .nextStep("Correct the problem that the log line reports: {settings}")
-                    .thenStart()
+                    .suggestStart()
                     .warning(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
                     .kind(FALLBACK)
@@ -626,14 +627,14 @@ final class FailureCatalog {
                     .warning(DO_NOT_WIPE, OPERATOR_DECISION),
             failure(DiagnosisId.UNKNOWN_ERROR, FATAL)
                     .kind(FALLBACK)
-                    .provenBy(ExitEvidence::exited)
+                    .provenBy(ExitEvidence::exitedWithError)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
                     .describe("{member} exited with an unrecognized error.")
                     .nextStep("If the log line names a setting, correct it: {settings}")
                     .nextStep("Read the preceding lines: {log}")
                     .nextStep(
                             "Search etcd's issue tracker for the error. A newer patch version may start with the same data.")
-                    .thenStart()
+                    .suggestStart()
                     .warning("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
 
     /** Rejected clients are routine and not a failure. Since 3.5, etcd's message distinguishes clients from peers. */
@@ -646,15 +647,15 @@ final class FailureCatalog {
     }
 
     /** A failure that a log line mentions, with the character range of the match. */
-    record Mention(Failure failure, int from, int to) {}
+    record LogMatch(Failure failure, int from, int to) {}
 
-    static Optional<Mention> findMention(String line) {
+    static Optional<LogMatch> findLogMatch(String line) {
         if (!line.contains(REJECTED_CLIENT)) {
             for (Failure failure : ALL) {
                 for (Pattern pattern : failure.logPatterns()) {
                     Matcher matcher = pattern.matcher(line);
                     if (matcher.find()) {
-                        return Optional.of(new Mention(failure, matcher.start(), matcher.end()));
+                        return Optional.of(new LogMatch(failure, matcher.start(), matcher.end()));
                     }
                 }
             }

@@ -47,7 +47,7 @@ final class NextSteps {
                     ? "The agent then starts etcd automatically. To check: etcd-agentctl status"
                     : "Then start etcd: etcd-agentctl start";
         }
-        return evidence.hasJoined().isMet()
+        return evidence.previouslyJoined().isMet()
                 ? "Then check again: etcd-agentctl diagnose"
                 : "{data} contains no data. If this host was a member, replace it with " + RECOVER
                         + ". Only to create a new cluster: systemctl start --no-block {unit}";
@@ -58,11 +58,11 @@ final class NextSteps {
      * force-new-cluster on a stale member.
      */
     static List<String> keepOrReplace(Evidence evidence) {
-        String serving =
+        String servingNames =
                 evidence.cluster().servingVoters().stream().map(Member::name).collect(Collectors.joining(", "));
         List<String> steps = new ArrayList<>(List.of(
                 "This member has writes that the cluster lacks. To keep them and lose the cluster's later writes, run on "
-                        + serving + ": systemctl stop {unit}",
+                        + servingNames + ": systemctl stop {unit}",
                 "Then, on this host: etcd-agentctl rebuild",
                 "To discard this member's writes instead, follow the remaining steps."));
         steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes discarded'"));
@@ -75,7 +75,7 @@ final class NextSteps {
     }
 
     /** The data of a stray member is intact and may contain unique writes, so the operator must override a gate. */
-    static List<String> replaceStray(Evidence evidence) {
+    static List<String> replaceStrayMember(Evidence evidence) {
         return replace(evidence, RECOVER + " --override data-unusable --reason 'stray cluster'");
     }
 
@@ -85,19 +85,19 @@ final class NextSteps {
         if (list == null) {
             return List.of("No member list is available. On the other members' hosts: etcd-agentctl diagnose");
         }
-        List<Member> others = list.members().stream()
+        List<Member> otherMembers = list.members().stream()
                 .filter(member -> !evidence.isLocal(member))
                 .toList();
-        if (others.stream().allMatch(Member::learner)) {
+        if (otherMembers.stream().allMatch(Member::learner)) {
             return List.of(
                     "This is the only voter. To restore a backup and lose all later writes: etcd-agentctl rebuild --backup FILE");
         }
-        Optional<String> join = joinOtherCluster(evidence);
-        if (join.isPresent()) {
-            return List.of(join.get());
+        Optional<String> joinStep = joinOtherCluster(evidence);
+        if (joinStep.isPresent()) {
+            return List.of(joinStep.get());
         }
         List<String> steps = new ArrayList<>();
-        long healthy = others.stream()
+        long healthyVoters = otherMembers.stream()
                 .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
         if (isRunning(evidence) && !isNeededForQuorum(evidence, list)) {
@@ -109,10 +109,10 @@ final class NextSteps {
             steps.add("Once there is a quorum, replace this member: " + command);
             return steps;
         }
-        if (healthy < list.quorum()) {
-            steps.add(
-                    "A replacement requires " + list.quorum() + " other healthy voters (available: " + healthy + ").");
-            if (others.stream().anyMatch(member -> !cluster.isServing(member))) {
+        if (healthyVoters < list.quorum()) {
+            steps.add("A replacement requires " + list.quorum() + " other healthy voters (available: " + healthyVoters
+                    + ").");
+            if (otherMembers.stream().anyMatch(member -> !cluster.isServing(member))) {
                 steps.add("If possible, start the other members with their data. On " + unhealthyPeerLabels(evidence)
                         + ": etcd-agentctl diagnose");
             }
@@ -123,15 +123,15 @@ final class NextSteps {
             steps.add("Then check again on this host: etcd-agentctl diagnose");
             return steps;
         }
-        others.stream()
+        otherMembers.stream()
                 .filter(member -> member.learner() || !member.isStarted())
                 .filter(member -> !evidence.hasLocalPeerUrl(member))
-                .forEach(member -> steps.add(resolveJoining(cluster, member)));
-        if (Evidence.alarm("CORRUPT").evaluate(evidence).isMet()) {
+                .forEach(member -> steps.add(resolveJoiningMember(cluster, member)));
+        if (Evidence.alarmActive("CORRUPT").evaluate(evidence).isMet()) {
             steps.add("The CORRUPT alarm blocks the recovery. Compare the other members: {etcdctl} endpoint hashkv");
             steps.add("Only if all hashes are equal: {etcdctl} alarm disarm");
         }
-        if (Evidence.alarm("NOSPACE").evaluate(evidence).isMet()) {
+        if (Evidence.alarmActive("NOSPACE").evaluate(evidence).isMet()) {
             // etcd rejects the lease for the restart lock, and clearing the alarm requires every listed member.
             evidence.localMember()
                     .ifPresent(local -> steps.add("The NOSPACE alarm blocks the recovery and cannot be cleared while"
@@ -148,11 +148,11 @@ final class NextSteps {
     }
 
     private static boolean isNeededForQuorum(Evidence evidence, MemberList list) {
-        List<Member> serving = evidence.cluster().servingVoters();
-        return serving.stream().anyMatch(evidence::isLocal) && serving.size() <= list.quorum();
+        List<Member> servingVoters = evidence.cluster().servingVoters();
+        return servingVoters.stream().anyMatch(evidence::isLocal) && servingVoters.size() <= list.quorum();
     }
 
-    private static String resolveJoining(ClusterView cluster, Member member) {
+    private static String resolveJoiningMember(ClusterView cluster, Member member) {
         String id = member.id().hex();
         return cluster.isServing(member)
                 ? "Only one member can join at a time. Wait until " + member.label()
@@ -161,7 +161,7 @@ final class NextSteps {
                         + " is being recovered now, remove it: {etcdctl} member remove " + id;
     }
 
-    static List<String> resolveUnstarted(Evidence evidence) {
+    static List<String> resolveUnstartedMembers(Evidence evidence) {
         return evidence.members().stream()
                 .filter(member -> !member.isStarted())
                 .map(member -> evidence.hasLocalPeerUrl(member)
@@ -173,9 +173,9 @@ final class NextSteps {
 
     /** Explains when to wait and when to rebuild. Only the agent of each member knows the state of its data. */
     static List<String> restoreQuorum(Evidence evidence) {
-        Optional<String> join = joinOtherCluster(evidence);
-        if (join.isPresent()) {
-            return List.of(join.get());
+        Optional<String> joinStep = joinOtherCluster(evidence);
+        if (joinStep.isPresent()) {
+            return List.of(joinStep.get());
         }
         List<String> steps = new ArrayList<>();
         boolean peerUnreachable = evidence.members().stream()

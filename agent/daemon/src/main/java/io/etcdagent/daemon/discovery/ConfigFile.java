@@ -35,10 +35,10 @@ import org.snakeyaml.engine.v2.nodes.Tag;
  * @param text the content of the file
  * @param settings the values by flag name
  * @param topLevelKeys the keys of the settings outside any section
- * @param misplaced the TLS settings that etcd silently ignores in their position, as {@code KEY} or {@code SECTION.KEY}
+ * @param misplacedKeys the TLS settings that etcd silently ignores in their position, as {@code KEY} or {@code SECTION.KEY}
  */
 public record ConfigFile(
-        Path path, String text, Map<String, String> settings, List<String> topLevelKeys, List<String> misplaced) {
+        Path path, String text, Map<String, String> settings, List<String> topLevelKeys, List<String> misplacedKeys) {
 
     /** Maps each TLS section to the prefix that turns its keys into flag names. */
     private static final Map<String, String> TLS_SECTIONS =
@@ -88,11 +88,11 @@ public record ConfigFile(
                 if (TLS_KEY.matcher(String.valueOf(name)).matches()) {
                     put(prefix + name, sectionValue);
                 } else {
-                    misplaced.add(key + "." + name);
+                    misplacedKeys.add(key + "." + name);
                 }
             });
         } else if (TLS_FLAG.matcher(key).matches()) {
-            misplaced.add(key);
+            misplacedKeys.add(key);
         } else if (put(key, value)) {
             topLevelKeys.add(key);
         }
@@ -114,15 +114,15 @@ public record ConfigFile(
      * Returns the content with some top-level keys replaced. Other values keep their spelling and quoting, because etcd
      * reads YAML 1.1, in which {@code yes} and {@code "yes"} differ.
      *
-     * @param removed the lowercase keys to remove, matched case-insensitively
-     * @param added a YAML mapping with the entries to add
+     * @param removedKeys the lowercase keys to remove, matched case-insensitively
+     * @param addedYaml a YAML mapping with the entries to add
      */
-    public String rewrite(Set<String> removed, String added) {
+    public String rewrite(Set<String> removedKeys, String addedYaml) {
         List<NodeTuple> entries = Stream.concat(
                         entries(text).stream()
                                 .filter(entry -> !(entry.getKeyNode() instanceof ScalarNode key
-                                        && removed.contains(key.getValue().toLowerCase(Locale.ROOT)))),
-                        entries(added).stream())
+                                        && removedKeys.contains(key.getValue().toLowerCase(Locale.ROOT)))),
+                        entries(addedYaml).stream())
                 .toList();
         DumpSettings dumpSettings = DumpSettings.builder().setSplitLines(false).build();
         Node root = new MappingNode(Tag.MAP, entries, FlowStyle.BLOCK);

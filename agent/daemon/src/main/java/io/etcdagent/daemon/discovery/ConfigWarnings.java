@@ -117,19 +117,20 @@ public final class ConfigWarnings {
                     unit + " serves clients over TLS, but its settings have no CA file to verify its certificate",
                     "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the CA file"));
         }
-        SourcedValue<List<URI>> advertised = settings.urls("advertise-client-urls");
-        boolean localOnly = !advertised.value().isEmpty()
-                && advertised.value().stream().allMatch(url -> isLoopback(url) || EtcdSettings.isWildcard(url));
+        SourcedValue<List<URI>> advertisedUrls = settings.urls("advertise-client-urls");
+        boolean localOnly = !advertisedUrls.value().isEmpty()
+                && advertisedUrls.value().stream().allMatch(url -> isLoopback(url) || EtcdSettings.isWildcard(url));
         boolean hasRemotePeers = member.initialPeerUrls().stream()
                 .anyMatch(url -> !member.peerUrls().contains(url) && !isLoopback(url));
         if (localOnly && hasRemotePeers) {
             problems.add(
                     ConfigProblem.warning(
                             unit + " advertises only "
-                                    + advertised.value().stream()
+                                    + advertisedUrls.value().stream()
                                             .map(URI::toString)
-                                            .collect(Collectors.joining(", ")) + " ("
-                                    + advertised.source()
+                                            .collect(Collectors.joining(", "))
+                                    + " ("
+                                    + advertisedUrls.source()
                                     + "), which other hosts cannot reach. Their agents will report this member as unreachable and refuse restarts",
                             "Set ETCD_ADVERTISE_CLIENT_URLS and ETCD_LISTEN_CLIENT_URLS to a reachable address, then run: etcd-agentctl restart"));
         }

@@ -92,10 +92,10 @@ public final class EtcdDiscovery {
                     unit + " runs etcd's " + proxy.get() + ", not a member, so its endpoint forwards to other hosts",
                     "The agent belongs only on hosts with a member. To disable it: systemctl disable --now etcd-agent");
         }
-        Optional<EtcdCommand> running = readRunningCommand(service, nextCommand, problems);
+        Optional<EtcdCommand> runningCommand = readRunningCommand(service, nextCommand, problems);
         Path directory = workingDirectory(service);
         String user = service.user().isEmpty() ? "root" : service.user();
-        return evaluate(unit.value(), nextCommand, running, directory, Optional.of(user), problems);
+        return evaluate(unit.value(), nextCommand, runningCommand, directory, Optional.of(user), problems);
     }
 
     /**
@@ -109,9 +109,9 @@ public final class EtcdDiscovery {
             throw new UnitException("systemd cannot start " + unit + " (" + service.loadState() + ")");
         }
         List<ConfigProblem> errors = new ArrayList<>();
-        List<ConfigProblem> unreadable = new ArrayList<>();
+        List<ConfigProblem> unreadableFiles = new ArrayList<>();
         EtcdCommand command =
-                buildCommand(service, Map.of(), errors, unreadable).unwrap();
+                buildCommand(service, Map.of(), errors, unreadableFiles).unwrap();
         Optional<EtcdCommand> process = readRunningCommand(service, command, new ArrayList<>());
         if (process.isPresent() && String.join(" ", process.get().argv()).equals(String.join(" ", command.argv()))) {
             // systemctl prints arguments without quotes, so only the process shows which of them contain spaces.
@@ -128,7 +128,7 @@ public final class EtcdDiscovery {
                 launcher(service),
                 service.reloadNeeded() && !isReloadNeededGlobally(),
                 errors,
-                unreadable);
+                unreadableFiles);
     }
 
     /** Newer systemd versions flag every unit for a reload once any unit was enabled or disabled without one. */
@@ -187,13 +187,13 @@ public final class EtcdDiscovery {
      * Builds the command and environment of the unit's next start.
      *
      * @param assumedContent the content to use for some environment files instead of reading them
-     * @param missing receives a problem for each required file that does not exist
+     * @param missingFiles receives a problem for each required file that does not exist
      * @param problems receives a problem for each unreadable file
      */
     private static EtcdCommand buildCommand(
             ServiceDefinition service,
             Map<Path, Map<String, String>> assumedContent,
-            List<ConfigProblem> missing,
+            List<ConfigProblem> missingFiles,
             List<ConfigProblem> problems) {
         Map<String, SourcedValue<String>> environment =
                 EtcdCommand.environment(service.environment(), "in Environment= of " + service.unit());
@@ -204,7 +204,7 @@ public final class EtcdDiscovery {
                     putVariables(environment, file, content == null ? EnvironmentFile.read(file) : content);
                 } catch (NoSuchFileException e) {
                     if (!entry.optional()) {
-                        missing.add(ConfigProblem.blocking(
+                        missingFiles.add(ConfigProblem.blocking(
                                 "The environment file " + file + " of " + service.unit() + " does not exist"));
                     }
                 } catch (IOException e) {
@@ -267,13 +267,13 @@ public final class EtcdDiscovery {
         // An agent that runs as another user can read the arguments but not the environment (proc(5)).
         Optional<Map<String, SourcedValue<String>>> environment = readProcFile(service.mainPid(), "environ")
                 .map(assignments -> EtcdCommand.environment(assignments, origin));
-        Optional<EtcdCommand> running = readProcFile(service.mainPid(), "cmdline")
+        Optional<EtcdCommand> runningCommand = readProcFile(service.mainPid(), "cmdline")
                 .map(argv -> new EtcdCommand(argv, origin, environment.orElse(nextCommand.environment()), false))
                 .filter(EtcdCommand::isEtcd);
-        if (running.isPresent() && environment.isPresent()) {
+        if (runningCommand.isPresent() && environment.isPresent()) {
             problems.replaceAll(ConfigProblem::asWarning);
         }
-        return running;
+        return runningCommand;
     }
 
     /** Reads a NUL-separated file of a process. Returns empty if it has no entries or is not readable. */
@@ -292,27 +292,27 @@ public final class EtcdDiscovery {
     static DiscoveryResult evaluate(
             String unit,
             EtcdCommand nextCommand,
-            Optional<EtcdCommand> running,
+            Optional<EtcdCommand> runningCommand,
             Path directory,
             Optional<String> user,
             List<ConfigProblem> problems) {
         EtcdSettings nextSettings = settings(unit, nextCommand, directory, problems);
-        Optional<EtcdSettings> runningSettings = running.map(
+        Optional<EtcdSettings> runningSettings = runningCommand.map(
                 process -> settings(unit, process, directory, problems).withSources(nextSettings));
-        EtcdSettings effective = runningSettings.orElse(nextSettings);
+        EtcdSettings effectiveSettings = runningSettings.orElse(nextSettings);
         Map<Path, CertificateFile> certificates = new HashMap<>();
         Stream.of("cert-file", "client-cert-file")
-                .flatMap(name -> effective.path(name).stream())
+                .flatMap(name -> effectiveSettings.path(name).stream())
                 .map(SourcedValue::value)
                 .forEach(file -> certificates.put(file, CertificateFile.read(file)));
-        LocalMember member = LocalMember.of(effective, running.orElse(nextCommand), certificates);
+        LocalMember member = LocalMember.of(effectiveSettings, runningCommand.orElse(nextCommand), certificates);
         problems.addAll(ConfigWarnings.checkNextStart(unit, nextCommand, nextSettings, runningSettings));
         problems.addAll(ConfigWarnings.checkMember(unit, member));
         // The config file may have been read twice.
         return new DiscoveryResult(
                 Optional.of(member),
                 user,
-                running.isPresent(),
+                runningCommand.isPresent(),
                 problems.stream().distinct().toList());
     }
 

@@ -58,9 +58,9 @@ public record LocalMember(
             return new LocalMember(
                     settings, endpoint, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
         }
-        Optional<SourcedValue<Path>> ca = authority(settings, command);
+        Optional<SourcedValue<Path>> ca = findCaFile(settings, command);
         // The agent presents its certificate only to a member that it can verify, which requires a CA.
-        Optional<KeyPairFiles> client = ca.flatMap(ignored -> clientCertificate(settings, command, certificates));
+        Optional<KeyPairFiles> client = ca.flatMap(ignored -> chooseClientCertificate(settings, command, certificates));
         return new LocalMember(
                 settings,
                 endpoint,
@@ -83,12 +83,12 @@ public record LocalMember(
      */
     private static Optional<SourcedValue<URI>> endpoint(EtcdSettings settings, Optional<CertificateInfo> certificate) {
         SourcedValue<List<URI>> listenUrls = settings.urls("listen-client-urls");
-        SourcedValue<List<URI>> advertised = settings.urls("advertise-client-urls");
+        SourcedValue<List<URI>> advertisedUrls = settings.urls("advertise-client-urls");
         List<SourcedValue<URI>> candidates = Stream.of(
-                        select(advertised, listenUrls.value()::contains),
+                        select(advertisedUrls, listenUrls.value()::contains),
                         select(listenUrls, url -> !EtcdSettings.isWildcard(url)),
                         select(listenUrls, EtcdSettings::isWildcard).flatMap(LocalMember::toLoopbackUrls),
-                        select(advertised, url -> !listenUrls.value().isEmpty()))
+                        select(advertisedUrls, url -> !listenUrls.value().isEmpty()))
                 .flatMap(urls -> urls)
                 .toList();
         return candidates.stream()
@@ -114,7 +114,7 @@ public record LocalMember(
      * Returns the CA file that verifies etcd's certificate. The first choice is etcd's client CA, because one CA
      * usually signs both sides. The fallbacks are etcdctl's CA, the {@code --auto-tls} certificate and the peer CA.
      */
-    private static Optional<SourcedValue<Path>> authority(EtcdSettings settings, EtcdCommand command) {
+    private static Optional<SourcedValue<Path>> findCaFile(EtcdSettings settings, EtcdCommand command) {
         return settings.path("trusted-ca-file")
                 .or(() -> file(settings, command.variable("ETCDCTL_CACERT")))
                 .or(() -> settings.get("auto-tls")
@@ -129,7 +129,7 @@ public record LocalMember(
      * (client/pkg/transport/listener.go). The candidates are etcd's own client certificate, its server certificate if
      * that allows client authentication, and etcdctl's certificate.
      */
-    private static Optional<KeyPairFiles> clientCertificate(
+    private static Optional<KeyPairFiles> chooseClientCertificate(
             EtcdSettings settings, EtcdCommand command, Map<Path, CertificateFile> certificates) {
         if (settings.path("trusted-ca-file").isEmpty() && !settings.isEnabled("client-cert-auth")) {
             return Optional.empty();
@@ -182,11 +182,11 @@ public record LocalMember(
      * Guesses the client URLs of the other initial members from their peer hosts and the scheme and port of the local
      * client URL.
      */
-    public List<URI> guessPeerClientUrls(URI local) {
+    public List<URI> guessPeerClientUrls(URI localClientUrl) {
         return initialPeerUrls().stream()
                 .filter(url -> !peerUrls().contains(url))
-                .map(url -> URI.create(local.getScheme() + "://"
-                        + url.getRawAuthority().replaceFirst(":\\d+$", "") + ":" + UrlHost.port(local)))
+                .map(url -> URI.create(localClientUrl.getScheme() + "://"
+                        + url.getRawAuthority().replaceFirst(":\\d+$", "") + ":" + UrlHost.port(localClientUrl)))
                 .distinct()
                 .toList();
     }
@@ -236,23 +236,25 @@ public record LocalMember(
      * Returns a message if the responding member does not have the configured name. Returns empty for an unstarted
      * member, because etcd publishes its name at each start.
      */
-    public Optional<String> describeNameMismatch(Member responder) {
+    public Optional<String> describeNameMismatch(Member respondingMember) {
         SourcedValue<String> name = settings.name();
-        return responder.name().isEmpty() || !name.certain() || responder.name().equals(name.value())
+        return respondingMember.name().isEmpty()
+                        || !name.certain()
+                        || respondingMember.name().equals(name.value())
                 ? Optional.empty()
                 : Optional.of(
                         "The local member is configured as " + name.value() + " (" + name.source() + "), but "
-                                + responder.label()
+                                + respondingMember.label()
                                 + " responds at its endpoint. Either the endpoint is wrong, or etcd was not restarted after a rename. Run: etcd-agent --check-config");
     }
 
     /** Returns the TLS files for connections to peers, or empty unless a CA, a certificate and a key are set. */
     public Optional<TlsFiles> peerClientFiles() {
         String prefix = settings.path("peer-client-cert-file").isPresent() ? "peer-client-" : "peer-";
-        Optional<Path> cert = settings.path(prefix + "cert-file").map(SourcedValue::value);
-        Optional<Path> certKey = settings.path(prefix + "key-file").map(SourcedValue::value);
+        Optional<Path> certificateFile = settings.path(prefix + "cert-file").map(SourcedValue::value);
+        Optional<Path> keyFile = settings.path(prefix + "key-file").map(SourcedValue::value);
         return settings.path("peer-trusted-ca-file")
-                .filter(file -> cert.isPresent() && certKey.isPresent())
-                .map(file -> new TlsFiles(file.value(), cert, certKey));
+                .filter(file -> certificateFile.isPresent() && keyFile.isPresent())
+                .map(file -> new TlsFiles(file.value(), certificateFile, keyFile));
     }
 }

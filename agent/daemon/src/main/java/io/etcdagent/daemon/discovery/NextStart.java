@@ -10,25 +10,25 @@ import java.util.Optional;
  * @param unit the name of the unit, for messages
  * @param command the command line of etcd, or of a wrapper whose effect is unknown
  * @param configFile empty if etcd has none or it is unreadable
- * @param running the settings of the running process; empty if there is none or it is not visible
+ * @param runningSettings the settings of the running process; empty if there is none or it is not visible
  * @param launcher the command prefix that switches to the unit's user; empty if no switch is needed
  * @param reloadNeeded whether the unit's files have changed since systemd loaded them
  * @param errors the problems that will prevent the start, such as a missing environment file
- * @param unreadable the settings files that systemd can read but the agent cannot
+ * @param unreadableFiles the settings files that systemd can read but the agent cannot
  */
 public record NextStart(
         String unit,
         EtcdCommand command,
         EtcdSettings settings,
         Optional<ConfigFile> configFile,
-        Optional<EtcdSettings> running,
+        Optional<EtcdSettings> runningSettings,
         List<String> launcher,
         boolean reloadNeeded,
         List<ConfigProblem> errors,
-        List<ConfigProblem> unreadable) {
+        List<ConfigProblem> unreadableFiles) {
 
     /** Returns whether {@link #settings} is known to contain every setting that etcd will receive. */
     public boolean isComplete() {
-        return command.isEtcd() && errors.isEmpty() && unreadable.isEmpty();
+        return command.isEtcd() && errors.isEmpty() && unreadableFiles.isEmpty();
     }
 }

@@ -45,10 +45,10 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
      * Returns a copy with an ID derived from the peer URLs if the member has neither a known ID nor an entry in the list,
      * as on a reinstalled host. The ID identifies the recovering node to other agents until etcd assigns a real one.
      */
-    public ConfiguredMember withFallbackId(Optional<MemberList> list) {
+    public ConfiguredMember withFallbackId(Optional<MemberList> memberList) {
         if (lastKnownId.isPresent()
-                || list.isEmpty()
-                || findIn(list.get()).entry().isPresent()) {
+                || memberList.isEmpty()
+                || findIn(memberList.get()).entry().isPresent()) {
             return this;
         }
         UUID hash = UUID.nameUUIDFromBytes(joinUrls().getBytes(StandardCharsets.UTF_8));
@@ -56,9 +56,9 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
     }
 
     /** Looks up this node by peer URL. The name and the last known ID must not contradict the result. */
-    public Membership findIn(MemberList list) {
+    public Membership findIn(MemberList memberList) {
         List<Member> matches =
-                list.members().stream().filter(this::sharesPeerUrl).toList();
+                memberList.members().stream().filter(this::sharesPeerUrl).toList();
         if (matches.size() > 1) {
             return new Membership.Ambiguous(
                     "The local peer URLs " + joinUrls() + " belong to several members: " + GateMessages.labels(matches)
@@ -66,7 +66,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                     new NextStep("To correct the wrong entry", "etcdctl member update ID --peer-urls=URL"));
         }
         if (matches.isEmpty()) {
-            return findByNameOrId(list);
+            return findByNameOrId(memberList);
         }
         Member entry = matches.get(0);
         if (entry.isStarted() && !entry.name().equals(name)) {
@@ -80,8 +80,8 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         return new Membership.Listed(entry);
     }
 
-    private Membership findByNameOrId(MemberList list) {
-        for (Member entry : list.members()) {
+    private Membership findByNameOrId(MemberList memberList) {
+        for (Member entry : memberList.members()) {
             if (entry.name().equals(name) || entry.id().equals(lastKnownId.orElse(null))) {
                 return new Membership.Ambiguous(
                         entry.label() + " is listed with the peer URLs " + entry.peerUrls()
@@ -108,15 +108,15 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
      * restarted, because the list still has its old name.
      */
     public Optional<Member> findMismatchedEntry(ClusterView cluster) {
-        Member responder = cluster.localMember().orElse(null);
-        if (responder == null || sharesPeerUrl(responder)) {
+        Member respondingMember = cluster.localMember().orElse(null);
+        if (respondingMember == null || sharesPeerUrl(respondingMember)) {
             return Optional.empty();
         }
         return cluster.members().stream()
-                .flatMap(list -> list.members().stream())
+                .flatMap(memberList -> memberList.members().stream())
                 .filter(member -> member.name().equals(name))
                 .findFirst()
-                .filter(entry -> !entry.id().equals(responder.id()));
+                .filter(entry -> !entry.id().equals(respondingMember.id()));
     }
 
     private boolean sharesPeerUrl(Member member) {

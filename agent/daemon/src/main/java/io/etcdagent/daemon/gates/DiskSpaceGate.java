@@ -40,47 +40,52 @@ public final class DiskSpaceGate {
                     .toView(GateId.DISK_SPACE);
         }
         String label = cluster.label(status.get().memberId());
-        long required = status.get().defragmentSpaceBytes();
+        long requiredBytes = status.get().defragmentSpaceBytes();
         if (freeBytes.isEmpty()) {
-            return fail(describeUnknownSpace(label, required), new NextStep("To check the free space", "df -h"))
+            return fail(describeUnknownSpace(label, requiredBytes), new NextStep("To check the free space", "df -h"))
                     .withRetry(RetryOption.override(GateId.DISK_SPACE))
                     .toView(GateId.DISK_SPACE, false, overrides);
         }
-        return compare(label, required, freeBytes.getAsLong()).toView(GateId.DISK_SPACE);
+        return compare(label, requiredBytes, freeBytes.getAsLong()).toView(GateId.DISK_SPACE);
     }
 
     /**
      * Checks any member before it is defragmented to clear the NOSPACE alarm. The next steps point to the member's host,
      * where an agent can measure the disk directly.
      */
-    public static GateView checkForAlarmClearing(MemberObservation observation, boolean local, OptionalLong freeBytes) {
+    public static GateView checkForAlarmClearing(
+            MemberObservation observation, boolean isLocal, OptionalLong freeBytes) {
         Member member = observation.member();
-        long required = observation.status().orElseThrow().defragmentSpaceBytes();
+        long requiredBytes = observation.status().orElseThrow().defragmentSpaceBytes();
         NextStep clearOnHost = GateMessages.runOn(List.of(member), CLEAR_ALARMS_COMMAND);
         if (freeBytes.isPresent()) {
-            return compare(member.label(), required, freeBytes.getAsLong(), clearOnHost)
+            return compare(member.label(), requiredBytes, freeBytes.getAsLong(), clearOnHost)
                     .toView(GateId.DISK_SPACE);
         }
         NextStep defragment = new NextStep(
-                (local ? "Check the free space on this host" : "If that host has no agent, check its free space")
+                (isLocal ? "Check the free space on this host" : "If that host has no agent, check its free space")
                         + ", then run",
                 "etcdctl --endpoints " + observation.endpoint().orElseThrow() + " --command-timeout 1h defrag");
         NextStep clear = new NextStep("After that, on any host with an agent", CLEAR_ALARMS_COMMAND);
-        String evidence = describeUnknownSpace(member.label(), required);
-        GateResult result = local ? fail(evidence, defragment, clear) : fail(evidence, clearOnHost, defragment, clear);
+        String evidence = describeUnknownSpace(member.label(), requiredBytes);
+        GateResult result =
+                isLocal ? fail(evidence, defragment, clear) : fail(evidence, clearOnHost, defragment, clear);
         return result.toView(GateId.DISK_SPACE);
     }
 
-    private static GateResult compare(String label, long required, long free, NextStep... next) {
-        String evidence = label + " needs " + FileSize.format(required) + " of free disk space to defragment and has "
-                + FileSize.format(free);
-        return free >= required
+    private static GateResult compare(String label, long requiredBytes, long freeBytes, NextStep... nextSteps) {
+        String evidence = label + " needs " + FileSize.format(requiredBytes)
+                + " of free disk space to defragment and has " + FileSize.format(freeBytes);
+        return freeBytes >= requiredBytes
                 ? pass(evidence + ".")
-                : fail(evidence + " (" + FileSize.format(required - free) + " short).", FREE_SPACE_REMEDY, next);
+                : fail(
+                        evidence + " (" + FileSize.format(requiredBytes - freeBytes) + " short).",
+                        FREE_SPACE_REMEDY,
+                        nextSteps);
     }
 
-    private static String describeUnknownSpace(String label, long required) {
-        return label + " needs " + FileSize.format(required)
+    private static String describeUnknownSpace(String label, long requiredBytes) {
+        return label + " needs " + FileSize.format(requiredBytes)
                 + " of free disk space to defragment, but its free space is unknown.";
     }
 }

@@ -29,13 +29,13 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
 
     /** Evaluates every gate in order. Soft gates in {@code overrides} count as passed. */
     public static <C> List<GateView> check(List<Gate<C>> gates, C context, Set<GateId> overrides) {
-        return confirmCauses(gates.stream()
+        return pruneCauses(gates.stream()
                 .map(gate -> gate.evaluator().apply(context).toView(gate.id(), gate.hard(), overrides))
                 .toList());
     }
 
     /** Removes every attribution to a gate that did not fail. */
-    static List<GateView> confirmCauses(List<GateView> results) {
+    static List<GateView> pruneCauses(List<GateView> results) {
         return results.stream()
                 .map(gate -> results.stream().anyMatch(gate::isCausedBy) ? gate : gate.withoutCause())
                 .toList();
@@ -60,7 +60,7 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
     }
 
     /** Returns whether the list consists of exactly the given gate. */
-    public static boolean isOnly(GateId id, List<GateView> results) {
+    public static boolean containsOnly(GateId id, List<GateView> results) {
         return results.size() == 1 && results.get(0).is(id);
     }
 
@@ -73,8 +73,8 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
      * Returns the name and evidence of each root cause on one line, for logs and progress messages. The text consists of
      * complete sentences.
      */
-    public static String summary(List<GateView> failed) {
-        List<GateView> causes = GateView.rootCauses(failed);
+    public static String summary(List<GateView> failedGates) {
+        List<GateView> causes = GateView.rootCauses(failedGates);
         Stream<GateView> prioritized =
                 PRIORITY.stream().flatMap(id -> causes.stream().filter(gate -> gate.is(id)));
         return Stream.concat(prioritized, causes.stream())

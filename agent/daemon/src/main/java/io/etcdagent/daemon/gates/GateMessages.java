@@ -39,7 +39,7 @@ final class GateMessages {
     }
 
     /** Joins sentences that have no final period. */
-    static String sentences(List<String> sentences) {
-        return String.join(". ", sentences) + ".";
+    static String joinSentences(List<String> joinSentences) {
+        return String.join(". ", joinSentences) + ".";
     }
 }

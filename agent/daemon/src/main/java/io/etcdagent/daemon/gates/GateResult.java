@@ -13,7 +13,7 @@ record GateResult(
         boolean passed,
         String evidence,
         @Nullable String remedy,
-        List<NextStep> next,
+        List<NextStep> nextSteps,
         @Nullable RetryOption retry,
         @Nullable GateId cause) {
 
@@ -21,21 +21,21 @@ record GateResult(
         return new GateResult(true, evidence, null, List.of(), null, null);
     }
 
-    static GateResult fail(String evidence, NextStep... next) {
-        return new GateResult(false, evidence, null, List.of(next), null, null);
+    static GateResult fail(String evidence, NextStep... nextSteps) {
+        return new GateResult(false, evidence, null, List.of(nextSteps), null, null);
     }
 
-    static GateResult fail(String evidence, String remedy, NextStep... next) {
-        return new GateResult(false, evidence, remedy, List.of(next), null, null);
+    static GateResult fail(String evidence, String remedy, NextStep... nextSteps) {
+        return new GateResult(false, evidence, remedy, List.of(nextSteps), null, null);
     }
 
     GateResult withRetry(RetryOption option) {
-        return new GateResult(passed, evidence, remedy, next, option, cause);
+        return new GateResult(passed, evidence, remedy, nextSteps, option, cause);
     }
 
     /** Attributes this failure to another gate. The attribution is dropped if that gate passes. */
     GateResult withCause(GateId gate) {
-        return new GateResult(passed, evidence, remedy, next, retry, gate);
+        return new GateResult(passed, evidence, remedy, nextSteps, retry, gate);
     }
 
     /** Replaces the remedy and the next steps of a failure. Returns a passing result unchanged. */
@@ -57,7 +57,7 @@ record GateResult(
                 passed || overridden,
                 evidence,
                 remedy,
-                next,
+                nextSteps,
                 overridden,
                 overridden ? null : retry,
                 overridden || cause == null ? null : cause.wireName());

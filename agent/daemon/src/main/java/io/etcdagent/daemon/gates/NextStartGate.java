@@ -30,12 +30,12 @@ public final class NextStartGate {
      * replace the old data and have their own gates for the peer URL.
      */
     public static GateView checkReplacement(PreflightReport report, OperationKind kind) {
-        Set<Kind> irrelevant = EnumSet.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_DATABASE, Kind.PEER_URL_MISMATCH);
+        Set<Kind> ignoredKinds = EnumSet.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_DATABASE, Kind.PEER_URL_MISMATCH);
         if (kind == OperationKind.REBUILD) {
             // A rebuilt cluster has no other members to be compatible with.
-            irrelevant.add(Kind.VERSION_SKEW);
+            ignoredKinds.add(Kind.VERSION_SKEW);
         }
-        return checkRestart(report.excluding(irrelevant));
+        return checkRestart(report.excluding(ignoredKinds));
     }
 
     private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers) {

@@ -5,7 +5,7 @@ import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_LOCK;
 import static io.etcdagent.daemon.gates.GateMessages.join;
-import static io.etcdagent.daemon.gates.GateMessages.sentences;
+import static io.etcdagent.daemon.gates.GateMessages.joinSentences;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
@@ -95,7 +95,7 @@ public final class NospaceGates {
         if (cluster.isListStale()) {
             problems.add("The member list is not confirmed by a quorum");
         }
-        return problems.isEmpty() ? pass("All members are healthy.") : fail(sentences(problems), CHECK_HEALTH);
+        return problems.isEmpty() ? pass("All members are healthy.") : fail(joinSentences(problems), CHECK_HEALTH);
     }
 
     /** An operation that waits for the lock would proceed as soon as the alarm is cleared. */

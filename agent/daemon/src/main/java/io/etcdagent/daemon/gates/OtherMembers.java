@@ -14,10 +14,10 @@ import java.util.Optional;
 /**
  * The members that must keep the cluster available while the local member is down.
  *
- * @param list the member list of {@code cluster}
+ * @param memberList the member list of {@code cluster}
  * @param local the local member's entry; empty if it has been removed
  */
-record OtherMembers(MemberList list, Optional<Member> local, ClusterView cluster) {
+record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView cluster) {
 
     boolean isLocal(Member member) {
         return member.equals(local.orElse(null));
@@ -25,7 +25,7 @@ record OtherMembers(MemberList list, Optional<Member> local, ClusterView cluster
 
     /** Returns all other members, including learners. */
     List<Member> all() {
-        return list.members().stream().filter(member -> !isLocal(member)).toList();
+        return memberList.members().stream().filter(member -> !isLocal(member)).toList();
     }
 
     List<Member> voters() {
@@ -42,7 +42,7 @@ record OtherMembers(MemberList list, Optional<Member> local, ClusterView cluster
 
     /** Returns one or more sentences for each unhealthy voter. */
     String describeUnhealthyVoters() {
-        return GateMessages.sentences(voters().stream()
+        return GateMessages.joinSentences(voters().stream()
                 .flatMap(member -> cluster.unhealthyReason(member).stream())
                 .toList());
     }
@@ -59,15 +59,16 @@ record OtherMembers(MemberList list, Optional<Member> local, ClusterView cluster
      * listed voters, including unstarted and dead ones. It is at least one.
      */
     boolean hasQuorum() {
-        return healthyVoters().size() >= list.quorum();
+        return healthyVoters().size() >= memberList.quorum();
     }
 
     /** Returns a sentence with the numbers that {@link #hasQuorum} compares. */
     String describeQuorum() {
-        int healthy = healthyVoters().size();
-        String remaining = healthy == 1 ? "1 healthy voter" : healthy + " healthy voters";
-        String required = list.quorum() == 1 ? "1 is" : list.quorum() + " are";
-        return (hasQuorum() || healthy == 0 ? "" : "Only ") + remaining + " would remain; " + required + " required.";
+        int healthyCount = healthyVoters().size();
+        String remaining = healthyCount == 1 ? "1 healthy voter" : healthyCount + " healthy voters";
+        String required = memberList.quorum() == 1 ? "1 is" : memberList.quorum() + " are";
+        return (hasQuorum() || healthyCount == 0 ? "" : "Only ") + remaining + " would remain; " + required
+                + " required.";
     }
 
     Optional<MemberStatus> status(Member member) {

@@ -3,8 +3,8 @@ package io.etcdagent.daemon.gates;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.join;
+import static io.etcdagent.daemon.gates.GateMessages.joinSentences;
 import static io.etcdagent.daemon.gates.GateMessages.labels;
-import static io.etcdagent.daemon.gates.GateMessages.sentences;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
@@ -159,9 +159,9 @@ public final class RebuildGates {
     /**
      * The cluster name with which the operator confirms the rebuild.
      *
-     * @param provided the name in the request; may be empty only in a dry run
+     * @param providedName the name in the request; may be empty only in a dry run
      */
-    public record Confirmation(String expected, Optional<String> provided, boolean dryRun) {}
+    public record Confirmation(String expectedName, Optional<String> providedName, boolean dryRun) {}
 
     /** Passes if neither this cluster nor a rebuilt successor is serving, and too few voters are running for a quorum. */
     private static GateResult noQuorum(RebuildContext context) {
@@ -178,20 +178,20 @@ public final class RebuildGates {
                     "If that cluster is unrelated, remove its hosts from ETCD_INITIAL_CLUSTER and restart etcd-agent.",
                     new NextStep("If it is the rebuilt cluster, join it", OtherClusters.joinCommand(unit)));
         }
-        List<Peer> running = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
+        List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
         NextStep stopEtcd = new NextStep(
                 "To rebuild anyway, first stop etcd on "
-                        + (running.isEmpty() ? "this host" : join(running, Peer::label)),
+                        + (runningPeers.isEmpty() ? "this host" : join(runningPeers, Peer::label)),
                 "systemctl stop " + unit);
-        List<Member> serving = cluster.servingVoters();
-        if (!serving.isEmpty()) {
+        List<Member> servingVoters = cluster.servingVoters();
+        if (!servingVoters.isEmpty()) {
             return fail(
-                    "The cluster has a quorum: linearizable reads succeed on " + labels(serving) + ".",
+                    "The cluster has a quorum: linearizable reads succeed on " + labels(servingVoters) + ".",
                     new NextStep("To replace only this member", "etcd-agentctl recover"),
                     stopEtcd);
         }
-        long runningVoters =
-                running.stream().filter(Peer::voter).count() + (context.local().aliveVoter() ? 1 : 0);
+        long runningVoters = runningPeers.stream().filter(Peer::voter).count()
+                + (context.local().aliveVoter() ? 1 : 0);
         if (runningVoters >= context.quorum()) {
             return fail(
                     runningVoters + " voters are running, and the quorum is " + context.quorum()
@@ -209,20 +209,21 @@ public final class RebuildGates {
      * this node. The local member's uptime proves nothing, because it may have been partitioned.
      */
     private static GateResult membersLost(RebuildContext context) {
-        List<Peer> unreachable = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
-        if (!unreachable.isEmpty()) {
+        List<Peer> unreachableVoters = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
+        if (!unreachableVoters.isEmpty()) {
             return failWithOverride(
                     GateId.MEMBERS_LOST,
                     "Cannot determine whether these members are down or only unreachable from this host: "
-                            + join(unreachable, Peer::label) + ". They may be serving clients or have newer data.",
+                            + join(unreachableVoters, Peer::label)
+                            + ". They may be serving clients or have newer data.",
                     "Restore them if possible. Override this gate only if they are permanently lost and will stay powered off.");
         }
-        List<Peer> unresponsive =
+        List<Peer> unresponsiveVoters =
                 context.peers(peer -> peer.voter() && peer.commitIndex().isEmpty());
-        if (unresponsive.size() >= context.quorum()) {
+        if (unresponsiveVoters.size() >= context.quorum()) {
             return failWithOverride(
                     GateId.MEMBERS_LOST,
-                    "Cannot determine whether " + join(unresponsive, Peer::label)
+                    "Cannot determine whether " + join(unresponsiveVoters, Peer::label)
                             + " accepted writes that this node has not received.",
                     "Start etcd on every host that still has its data. Override this gate only if their data is lost or you intend to restore a backup.");
         }
@@ -313,27 +314,27 @@ public final class RebuildGates {
         }
         return failWithOverride(
                 GateId.LATEST_DATA,
-                sentences(findings) + " This data has revision " + revision + ".",
+                joinSentences(findings) + " This data has revision " + revision + ".",
                 "Rebuild on the host with the latest data, or override this gate to accept the loss.",
                 new NextStep("To compare, run on each host", "etcd-agentctl rebuild --dry-run"));
     }
 
     private static GateResult confirmed(Confirmation confirmation) {
-        String expected = confirmation.expected();
-        String provided = confirmation.provided().orElse(null);
-        if (expected.equals(provided)) {
-            return pass("The rebuild of cluster " + expected + " is confirmed.");
+        String expectedName = confirmation.expectedName();
+        String providedName = confirmation.providedName().orElse(null);
+        if (expectedName.equals(providedName)) {
+            return pass("The rebuild of cluster " + expectedName + " is confirmed.");
         }
-        GateResult result = confirmation.dryRun() && provided == null
-                ? pass("A rebuild must be confirmed with the cluster name " + expected + ".")
+        GateResult result = confirmation.dryRun() && providedName == null
+                ? pass("A rebuild must be confirmed with the cluster name " + expectedName + ".")
                 : fail(
-                        "This cluster is " + expected + ", but the request "
-                                + (provided == null ? "names no cluster" : "names " + provided) + ".",
+                        "This cluster is " + expectedName + ", but the request "
+                                + (providedName == null ? "names no cluster" : "names " + providedName) + ".",
                         "Make sure that you are on the right host.");
-        return result.withRetry(new RetryOption("--confirm", expected));
+        return result.withRetry(new RetryOption("--confirm", expectedName));
     }
 
-    private static GateResult failWithOverride(GateId gate, String evidence, String remedy, NextStep... next) {
-        return fail(evidence, remedy, next).withRetry(RetryOption.override(gate));
+    private static GateResult failWithOverride(GateId gate, String evidence, String remedy, NextStep... nextSteps) {
+        return fail(evidence, remedy, nextSteps).withRetry(RetryOption.override(gate));
     }
 }

@@ -44,7 +44,7 @@ public final class RecoverGates {
     public static final List<Gate<RecoverContext>> GATES = List.of(
             hard(GateId.UNIT_KNOWN, context -> StopGates.unitKnown(context.observation(), context.manualCommands())),
             hard(GateId.CLUSTER_REACHABLE, RecoverGates::clusterReachable),
-            hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configured(), context.cluster())),
+            hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configuredMember(), context.cluster())),
             hard(GateId.MEMBER_DEAD, context -> context.evaluateOthers(others -> memberDead(others, context))),
             hard(GateId.QUORUM_WITHOUT_ME, context -> context.evaluateOthers(RecoverGates::quorumWithoutMe)),
             soft(
@@ -65,14 +65,14 @@ public final class RecoverGates {
      * The input of the recover gates.
      *
      * @param observation a fresh observation of the unit and the members
-     * @param configured the local member according to etcd's settings; empty if they are unavailable
+     * @param configuredMember the local member according to etcd's settings; empty if they are unavailable
      * @param joinBlocker the reason why etcd would ignore the join settings; empty if it would apply them
      */
     public record RecoverContext(
             HealthObservation observation,
             LockState lock,
             RecordState record,
-            Optional<ConfiguredMember> configured,
+            Optional<ConfiguredMember> configuredMember,
             Optional<String> joinBlocker,
             DataState data,
             FailureCause cause,
@@ -85,8 +85,8 @@ public final class RecoverGates {
         /** Evaluates a gate on the other members, and fails if they cannot be determined. */
         private GateResult evaluateOthers(Function<OtherMembers, GateResult> evaluator) {
             MemberList list = cluster().members().orElse(null);
-            if (list != null && configured.isPresent()) {
-                Membership membership = configured.get().findIn(list);
+            if (list != null && configuredMember.isPresent()) {
+                Membership membership = configuredMember.get().findIn(list);
                 if (!(membership instanceof Membership.Ambiguous)) {
                     return evaluator.apply(new OtherMembers(list, membership.entry(), cluster()));
                 }
@@ -102,12 +102,17 @@ public final class RecoverGates {
          * The data can be moved.
          *
          * @param description the source and destination of the move
-         * @param free the free bytes on the file system of the data directory
-         * @param required the minimum bytes for the new data, including headroom
-         * @param snapshotFree the free bytes on the file system of the snapshot
-         * @param snapshotRequired the bytes required for the snapshot
+         * @param freeBytes the free bytes on the file system of the data directory
+         * @param requiredBytes the minimum bytes for the new data, including headroom
+         * @param snapshotFreeBytes the free bytes on the file system of the snapshot
+         * @param snapshotRequiredBytes the bytes required for the snapshot
          */
-        record Movable(String description, long free, long required, long snapshotFree, long snapshotRequired)
+        record Movable(
+                String description,
+                long freeBytes,
+                long requiredBytes,
+                long snapshotFreeBytes,
+                long snapshotRequiredBytes)
                 implements DataState {}
 
         record Immovable(String reason, String remedy) implements DataState {}
@@ -117,20 +122,20 @@ public final class RecoverGates {
     public sealed interface FailureCause {
 
         /** The member's data is unusable, and replacing the member fixes the problem. */
-        record RepairedByRecovery(String id, String description) implements FailureCause {}
+        record Recoverable(String id, String description) implements FailureCause {}
 
         /** A new member would have the same problem. */
-        record NotRepairedByRecovery(String id, String description) implements FailureCause {}
+        record NotRecoverable(String id, String description) implements FailureCause {}
 
         /** Replacing the member may fix the problem, but the operator must decide. */
-        record OperatorDecision(String id, String description, List<NextStep> next) implements FailureCause {}
+        record OperatorDecision(String id, String description, List<NextStep> nextSteps) implements FailureCause {}
 
         /** The diagnosis found no known cause. */
         record Unknown(String description) implements FailureCause {}
     }
 
     /** Returns the failed member-dead gate for a node that still runs etcd but is about to join a rebuilt cluster. */
-    public static GateView failStillInOldCluster(String unit) {
+    public static GateView oldClusterStillRunning(String unit) {
         return GateView.fail(
                 GateId.MEMBER_DEAD,
                 "The local etcd is still running with the data of the old cluster.",
@@ -164,11 +169,11 @@ public final class RecoverGates {
     }
 
     /** Passes if this node has exactly one entry in the member list, or if its entry was removed. */
-    private static GateResult memberIdentified(Optional<ConfiguredMember> configured, ClusterView cluster) {
-        if (configured.isEmpty() || configured.get().peerUrls().isEmpty()) {
+    private static GateResult memberIdentified(Optional<ConfiguredMember> configuredMember, ClusterView cluster) {
+        if (configuredMember.isEmpty() || configuredMember.get().peerUrls().isEmpty()) {
             return fail("Cannot determine the name and peer URLs of the local etcd.", CHECK_CONFIG);
         }
-        ConfiguredMember local = configured.get();
+        ConfiguredMember local = configuredMember.get();
         if (cluster.members().isEmpty()) {
             return fail("Cannot look up " + local.name() + ": no member list is available.", CHECK_HEALTH)
                     .withCause(GateId.CLUSTER_REACHABLE);
@@ -250,7 +255,7 @@ public final class RecoverGates {
                     new NextStep(
                             "To restore a backup and lose all later writes", "etcd-agentctl rebuild --backup FILE"));
         }
-        if (voters.size() < others.list().quorum()) {
+        if (voters.size() < others.memberList().quorum()) {
             return fail(
                     "The cluster has two voters. " + labels(voters)
                             + " alone is not a quorum and cannot remove or add a member.",
@@ -262,10 +267,10 @@ public final class RecoverGates {
 
     /** etcd allows one learner at a time, and the new local member joins as a learner. */
     private static GateResult noLearnerJoining(OtherMembers others) {
-        List<Member> joining = others.all().stream()
+        List<Member> joiningMembers = others.all().stream()
                 .filter(member -> member.learner() || !member.isStarted())
                 .toList();
-        return StopGates.noMemberJoining(joining).withAdvice(SHOW_STEPS);
+        return StopGates.noMemberJoining(joiningMembers).withAdvice(SHOW_STEPS);
     }
 
     /** Passes if the other members agree on a leader other than the local member. */
@@ -305,11 +310,12 @@ public final class RecoverGates {
             return fail("Cannot determine the free space of the data directory.", checkSpace)
                     .withCause(GateId.DATA_DIRECTORY);
         }
-        String evidence = "The new data needs " + FileSize.format(space.required()) + " in addition to the old data ("
-                + FileSize.format(space.free()) + " free). The snapshot needs "
-                + FileSize.format(space.snapshotRequired())
-                + " (" + FileSize.format(space.snapshotFree()) + " free).";
-        return space.free() >= space.required() && space.snapshotFree() >= space.snapshotRequired()
+        String evidence =
+                "The new data needs " + FileSize.format(space.requiredBytes()) + " in addition to the old data ("
+                        + FileSize.format(space.freeBytes()) + " free). The snapshot needs "
+                        + FileSize.format(space.snapshotRequiredBytes())
+                        + " (" + FileSize.format(space.snapshotFreeBytes()) + " free).";
+        return space.freeBytes() >= space.requiredBytes() && space.snapshotFreeBytes() >= space.snapshotRequiredBytes()
                 ? pass(evidence)
                 : fail(
                         evidence,
@@ -319,17 +325,17 @@ public final class RecoverGates {
 
     /** Passes if the diagnosis recommends a recovery. This gate is soft because the diagnosis can be incomplete. */
     private static GateResult dataUnusable(FailureCause cause) {
-        if (cause instanceof FailureCause.RepairedByRecovery repairable) {
-            return pass("Diagnosis " + repairable.id() + ": " + repairable.description());
+        if (cause instanceof FailureCause.Recoverable recoverable) {
+            return pass("Diagnosis " + recoverable.id() + ": " + recoverable.description());
         }
         if (cause instanceof FailureCause.OperatorDecision decision) {
             return fail(
                     "Diagnosis " + decision.id() + ": " + decision.description(),
-                    decision.next().toArray(NextStep[]::new));
+                    decision.nextSteps().toArray(NextStep[]::new));
         }
-        if (cause instanceof FailureCause.NotRepairedByRecovery unrelated) {
+        if (cause instanceof FailureCause.NotRecoverable notRecoverable) {
             return fail(
-                    "Diagnosis " + unrelated.id() + ": " + unrelated.description()
+                    "Diagnosis " + notRecoverable.id() + ": " + notRecoverable.description()
                             + " Replacing the member would not fix that.",
                     SHOW_STEPS);
         }

@@ -114,18 +114,19 @@ public final class StartGates {
         // cannot be cleared while a member is down for maintenance.
         results.add(toView(GateId.NO_ALARM, StopGates.noAlarm(cluster, Set.of("NOSPACE"))));
         results.add(toView(GateId.SETTLED, settled(Gate.failed(results))));
-        return Gate.confirmCauses(results);
+        return Gate.pruneCauses(results);
     }
 
     /**
      * Returns whether the member is up and has caught up, but its membership or data differs from before the stop. Waiting
      * does not resolve such a failure.
      */
-    public static boolean isMismatch(List<GateView> failed) {
-        List<GateView> relevant =
-                failed.stream().filter(gate -> !gate.is(GateId.SETTLED)).toList();
-        return !relevant.isEmpty()
-                && relevant.stream().allMatch(gate -> gate.is(GateId.SAME_MEMBERS) || gate.is(GateId.DATA_NOT_BEHIND));
+    public static boolean isMismatch(List<GateView> failedGates) {
+        List<GateView> relevantGates =
+                failedGates.stream().filter(gate -> !gate.is(GateId.SETTLED)).toList();
+        return !relevantGates.isEmpty()
+                && relevantGates.stream()
+                        .allMatch(gate -> gate.is(GateId.SAME_MEMBERS) || gate.is(GateId.DATA_NOT_BEHIND));
     }
 
     private GateView toView(GateId gate, GateResult result) {
@@ -235,26 +236,26 @@ public final class StartGates {
             return fail("No leader has reported a commit index since the start.", AWAIT_ELECTION)
                     .withCause(GateId.UNIT_ACTIVE);
         }
-        long applied = status.get().raftAppliedIndex();
-        return applied >= target
-                ? pass("Applied index " + applied + " has reached the leader's commit index " + target + ".")
+        long appliedIndex = status.get().raftAppliedIndex();
+        return appliedIndex >= target
+                ? pass("Applied index " + appliedIndex + " has reached the leader's commit index " + target + ".")
                 : fail(
-                        "Applied index " + applied + " is " + (target - applied) + " behind the leader's commit index "
-                                + target + ".",
+                        "Applied index " + appliedIndex + " is " + (target - appliedIndex)
+                                + " behind the leader's commit index " + target + ".",
                         AWAIT_CATCH_UP);
     }
 
     /** Detects force-new-cluster, which keeps the member and cluster IDs but drops all other members. */
     private GateResult sameMembers(ClusterView cluster) {
-        Set<MemberId> current = cluster.members().stream()
+        Set<MemberId> currentMembers = cluster.members().stream()
                 .flatMap(list -> list.members().stream())
                 .map(Member::id)
                 .collect(Collectors.toSet());
-        if (expectation.members().equals(current)) {
+        if (expectation.members().equals(currentMembers)) {
             return pass("The membership is unchanged.");
         }
         return fail(
-                "The members have changed from " + toHex(expectation.members()) + " to " + toHex(current)
+                "The members have changed from " + toHex(expectation.members()) + " to " + toHex(currentMembers)
                         + ". Unless this was intended, the cluster has split.",
                 new NextStep("On each host, run", "etcd-agentctl diagnose"));
     }
@@ -273,16 +274,16 @@ public final class StartGates {
         if (status.isEmpty()) {
             return failUnreachable(cluster).withCause(GateId.SAME_MEMBER);
         }
-        long applied = status.get().raftAppliedIndex();
-        String evidence = "The applied index is " + applied + "; the commit index before the stop was "
+        long appliedIndex = status.get().raftAppliedIndex();
+        String evidence = "The applied index is " + appliedIndex + "; the commit index before the stop was "
                 + expectation.commitIndex() + ".";
-        return applied >= expectation.commitIndex() ? pass(evidence) : fail(evidence, DIAGNOSE);
+        return appliedIndex >= expectation.commitIndex() ? pass(evidence) : fail(evidence, DIAGNOSE);
     }
 
     /** Passes once all other gates have passed without interruption for the settle time. */
-    private GateResult settled(List<GateView> failed) {
+    private GateResult settled(List<GateView> failedGates) {
         long now = nanoClock.getAsLong();
-        if (!failed.isEmpty()) {
+        if (!failedGates.isEmpty()) {
             passingSinceNanos = null;
         } else if (passingSinceNanos == null) {
             passingSinceNanos = now;
@@ -294,9 +295,9 @@ public final class StartGates {
             return pass(evidence);
         }
         GateResult result = fail(evidence, new NextStep("To see which gate keeps failing", "etcd-agentctl operations"));
-        return failed.isEmpty()
+        return failedGates.isEmpty()
                 ? result
-                : result.withCause(GateId.find(failed.get(0).name()).orElseThrow());
+                : result.withCause(GateId.find(failedGates.get(0).name()).orElseThrow());
     }
 
     private GateResult failUnreachable(ClusterView cluster) {

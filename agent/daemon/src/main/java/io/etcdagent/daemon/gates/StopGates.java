@@ -12,8 +12,8 @@ import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_LOCK;
 import static io.etcdagent.daemon.gates.GateMessages.UNLOCK;
 import static io.etcdagent.daemon.gates.GateMessages.join;
+import static io.etcdagent.daemon.gates.GateMessages.joinSentences;
 import static io.etcdagent.daemon.gates.GateMessages.labels;
-import static io.etcdagent.daemon.gates.GateMessages.sentences;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
@@ -77,16 +77,16 @@ public final class StopGates {
      * The input of the stop gates.
      *
      * @param observation a fresh observation of the unit and the members
-     * @param configured the local member according to etcd's settings; empty if they are unavailable
-     * @param expected the member for which the operation was requested; empty in a dry run
+     * @param configuredMember the local member according to etcd's settings; empty if they are unavailable
+     * @param expectedMemberId the member for which the operation was requested; empty in a dry run
      * @param allowOutage whether the operator accepts an outage of a cluster with one or two voters
      */
     public record StopContext(
             HealthObservation observation,
             LockState lock,
             RecordState record,
-            Optional<ConfiguredMember> configured,
-            Optional<MemberId> expected,
+            Optional<ConfiguredMember> configuredMember,
+            Optional<MemberId> expectedMemberId,
             boolean allowOutage,
             ManualCommands manualCommands) {
 
@@ -232,16 +232,17 @@ public final class StopGates {
 
     /** An unstarted member can increase the quorum size without being able to vote. */
     private static GateResult allMembersStarted(OtherMembers others) {
-        List<Member> members = others.list().members();
-        List<Member> unstarted =
+        List<Member> members = others.memberList().members();
+        List<Member> unstartedMembers =
                 members.stream().filter(member -> !member.isStarted()).toList();
-        return unstarted.isEmpty()
+        return unstartedMembers.isEmpty()
                 ? pass("All " + members.size() + " members have joined.")
                 : fail(
-                        "Added but never started: " + labels(unstarted) + ".",
+                        "Added but never started: " + labels(unstartedMembers) + ".",
                         new NextStep(
                                 "Start etcd on that host, or remove the member",
-                                "etcdctl member remove " + unstarted.get(0).id().hex()));
+                                "etcdctl member remove "
+                                        + unstartedMembers.get(0).id().hex()));
     }
 
     /** The local member is not checked, because a restart may be the way to repair it. */
@@ -252,10 +253,10 @@ public final class StopGates {
                             ? "There is no other voter."
                             : "Healthy: " + labels(others.voters()) + ".");
         }
-        List<Member> rolledBack = others.voters().stream()
+        List<Member> rolledBackVoters = others.voters().stream()
                 .filter(member -> others.cluster().rolledBackMembers().containsKey(member.id()))
                 .toList();
-        return rolledBack.isEmpty()
+        return rolledBackVoters.isEmpty()
                 ? fail(others.describeUnhealthyVoters(), others.diagnoseUnhealthyVoters())
                 : fail(
                         others.describeUnhealthyVoters(),
@@ -272,9 +273,9 @@ public final class StopGates {
         if (others.hasQuorum()) {
             return pass(others.describeQuorum());
         }
-        int voters = others.list().voters().size();
+        int voterCount = others.memberList().voters().size();
         boolean outageUnavoidable =
-                voters > 0 && voters <= 2 && others.unhealthyVoters().isEmpty();
+                voterCount > 0 && voterCount <= 2 && others.unhealthyVoters().isEmpty();
         if (!outageUnavoidable) {
             return fail(others.describeQuorum(), others.diagnoseUnhealthyVoters());
         }
@@ -290,9 +291,9 @@ public final class StopGates {
     /**
      * Passes if no alarm is active in the cluster.
      *
-     * @param tolerated the kinds of alarms to ignore
+     * @param toleratedKinds the kinds of alarms to ignore
      */
-    static GateResult noAlarm(ClusterView cluster, Set<String> tolerated) {
+    static GateResult noAlarm(ClusterView cluster, Set<String> toleratedKinds) {
         if (cluster.alarmsFailure().isPresent()) {
             return fail("Cannot read the alarms: " + cluster.alarmsFailure().get() + ".", SHOW_ALARMS)
                     .withCause(GateId.CLUSTER_REACHABLE);
@@ -301,26 +302,26 @@ public final class StopGates {
             return pass("No alarm is active.");
         }
         String alarms = join(cluster.alarms(), alarm -> alarm.kind() + " on " + cluster.label(alarm.member()));
-        return cluster.alarms().stream().allMatch(alarm -> tolerated.contains(alarm.kind()))
+        return cluster.alarms().stream().allMatch(alarm -> toleratedKinds.contains(alarm.kind()))
                 ? pass("Active alarms that do not affect this member: " + alarms + ".")
                 : fail("Active alarms: " + alarms + ".", SHOW_ALARMS);
     }
 
     /** A learner puts load on the leader while it catches up, and its promotion changes the quorum size. */
     private static GateResult noLearnerJoining(OtherMembers others) {
-        return noMemberJoining(others.list().members().stream()
+        return noMemberJoining(others.memberList().members().stream()
                 .filter(member -> member.learner()
                         || others.status(member).map(MemberStatus::learner).orElse(false))
                 .toList());
     }
 
-    static GateResult noMemberJoining(List<Member> joining) {
-        if (joining.isEmpty()) {
+    static GateResult noMemberJoining(List<Member> joiningMembers) {
+        if (joiningMembers.isEmpty()) {
             return pass("No other member is joining.");
         }
-        String id = joining.get(0).id().hex();
+        String id = joiningMembers.get(0).id().hex();
         return fail(
-                "Still joining or never started: " + labels(joining) + ".",
+                "Still joining or never started: " + labels(joiningMembers) + ".",
                 new NextStep("To promote the member once it has caught up", "etcdctl member promote " + id),
                 new NextStep("To remove it if it is not needed", "etcdctl member remove " + id));
     }
@@ -350,7 +351,7 @@ public final class StopGates {
                                     : entry.getValue().hex()));
             return fail("The other members do not agree on a leader: " + reports + ".", AWAIT_ELECTION);
         }
-        Member leader = others.list().find(leaderId).orElse(null);
+        Member leader = others.memberList().find(leaderId).orElse(null);
         if (leader == null || leader.learner()) {
             return fail(
                     "The reported leader " + leaderId.hex() + " is not a voter in the member list.", AWAIT_ELECTION);
@@ -365,26 +366,26 @@ public final class StopGates {
     private static GateResult caughtUp(OtherMembers others) {
         long commitIndex = others.cluster().maxCommitIndex();
         List<String> problems = new ArrayList<>();
-        int unreachable = 0;
+        int unreachableCount = 0;
         for (Member member : others.voters()) {
             Optional<MemberStatus> status = others.status(member);
             if (status.isEmpty()) {
-                unreachable++;
+                unreachableCount++;
             }
             // 0 means that the field was not sent: etcd 3.3 does not report the applied index.
-            long applied = status.map(MemberStatus::raftAppliedIndex).orElse(0L);
-            if (applied == 0) {
+            long appliedIndex = status.map(MemberStatus::raftAppliedIndex).orElse(0L);
+            if (appliedIndex == 0) {
                 problems.add(member.label() + " reports no applied index");
-            } else if (commitIndex - applied > MAX_LAG) {
-                problems.add(member.label() + " is " + (commitIndex - applied) + " entries behind the commit index "
-                        + commitIndex + " (limit: " + MAX_LAG + ")");
+            } else if (commitIndex - appliedIndex > MAX_LAG) {
+                problems.add(member.label() + " is " + (commitIndex - appliedIndex)
+                        + " entries behind the commit index " + commitIndex + " (limit: " + MAX_LAG + ")");
             }
         }
         if (problems.isEmpty()) {
             return pass("Every other voter is within " + MAX_LAG + " entries of the commit index " + commitIndex + ".");
         }
-        GateResult result = fail(sentences(problems), AWAIT_CATCH_UP);
-        return problems.size() == unreachable ? result.withCause(GateId.OTHERS_HEALTHY) : result;
+        GateResult result = fail(joinSentences(problems), AWAIT_CATCH_UP);
+        return problems.size() == unreachableCount ? result.withCause(GateId.OTHERS_HEALTHY) : result;
     }
 
     /** Passes if no other member is down for maintenance. */
@@ -451,7 +452,7 @@ public final class StopGates {
         ClusterView cluster = context.cluster();
         MemberId localId = others.local().orElseThrow().id();
         String label = cluster.label(localId);
-        Optional<Member> unitMember = context.configured().flatMap(member -> member.findMismatchedEntry(cluster));
+        Optional<Member> unitMember = context.configuredMember().flatMap(member -> member.findMismatchedEntry(cluster));
         if (unitMember.isPresent()) {
             return fail(
                     "The member at the local endpoint is " + label + ", but the local unit runs "
@@ -461,7 +462,7 @@ public final class StopGates {
                             "Set ETCD_AGENT_ENDPOINT to the member on this host, then run",
                             "systemctl restart etcd-agent"));
         }
-        MemberId expectedId = context.expected().orElse(localId);
+        MemberId expectedId = context.expectedMemberId().orElse(localId);
         if (!expectedId.equals(localId)) {
             return fail(
                     "The member at the local endpoint is " + label + ", but this operation is for "

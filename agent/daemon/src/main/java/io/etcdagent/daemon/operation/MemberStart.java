@@ -206,7 +206,7 @@ public final class MemberStart {
     private boolean hasTimedOut(Deadline deadline, List<GateView> failedGates) {
         if (!StartGates.isMismatch(failedGates)) {
             mismatchDeadline = null;
-            return deadline.isExpired() && !Gate.isOnly(GateId.SETTLED, failedGates);
+            return deadline.isExpired() && !Gate.containsOnly(GateId.SETTLED, failedGates);
         }
         if (mismatchDeadline == null) {
             mismatchDeadline = time.after(MISMATCH_TIMEOUT);

@@ -60,7 +60,7 @@ final class CertificateCheck {
 
     List<PreflightFinding> check(EtcdSettings settings, Instant now) throws IOException {
         // Signature verification is expensive, and one restart runs this check several times.
-        Object input = List.of(
+        Object cacheKey = List.of(
                 settings.names().stream().map(settings::get).toList(),
                 Stream.concat(files(settings).stream(), agentCa.stream())
                         .map(file -> List.of(
@@ -69,7 +69,7 @@ final class CertificateCheck {
                                         .map(info -> isValid(info, now))
                                         .toList()))
                         .toList());
-        return cache.get(input, () -> inspect(settings, now));
+        return cache.get(cacheKey, () -> inspect(settings, now));
     }
 
     private List<PreflightFinding> inspect(EtcdSettings settings, Instant now) {
@@ -91,7 +91,7 @@ final class CertificateCheck {
             if (client.isPresent()
                     && !peerAuthorities.isEmpty()
                     && !client.get().first().orElseThrow().clientAuthentication()) {
-                findings.add(invalid(
+                findings.add(invalidCertificate(
                         "The peer certificate " + client.get().file()
                                 + " lacks the extended key usage clientAuth, so the other members would reject it.",
                         RENEW_REMEDY));
@@ -104,7 +104,7 @@ final class CertificateCheck {
             EtcdSettings settings, CertificateFile certificate, List<PreflightFinding> findings) {
         CertificateInfo info = certificate.first().orElseThrow();
         if (!info.serverAuthentication()) {
-            findings.add(invalid(
+            findings.add(invalidCertificate(
                     "The peer certificate " + certificate.file()
                             + " lacks the extended key usage serverAuth, so the other members would reject it.",
                     RENEW_REMEDY));
@@ -115,7 +115,7 @@ final class CertificateCheck {
         }
         for (URI url : settings.urls("initial-advertise-peer-urls").value()) {
             if (url.getScheme().equals("https") && !info.matchesHost(UrlHost.of(url))) {
-                findings.add(invalid(
+                findings.add(invalidCertificate(
                         "The peer certificate " + certificate.file() + " is valid for " + info.hosts()
                                 + " but not for the peer URL " + url + ".",
                         "Reissue it with " + UrlHost.of(url) + " as a subject alternative name"));
@@ -142,20 +142,20 @@ final class CertificateCheck {
             CertificateFile certificate = CertificateFile.read(path.get());
             Optional<CertificateInfo> info = certificate.first();
             if (info.isPresent() && !isValid(info.get(), now)) {
-                findings.add(invalid(
+                findings.add(invalidCertificate(
                         "The certificate " + path.get() + " is only valid from "
                                 + info.get().notBefore() + " to " + info.get().notAfter() + ".",
                         RENEW_REMEDY));
             } else if (!authorities.isEmpty() && !isTrusted(chain, authorities, now)) {
                 findings.add(
-                        invalid(
+                        invalidCertificate(
                                 "The certificate " + path.get() + " does not chain to a valid CA in "
                                         + authorities.get(0) + ".",
                                 "Restore a certificate from that CA. To change the CA, first add the new one to the CA files of all members and restart each member"));
             }
             return info.map(ignored -> certificate);
         } catch (TlsFilesException e) {
-            findings.add(invalid(
+            findings.add(invalidCertificate(
                     "Cannot load a TLS file: " + e.getMessage() + ".",
                     "Correct the file or the setting that refers to it"));
             return Optional.empty();
@@ -202,7 +202,7 @@ final class CertificateCheck {
         return settings.path(name).map(SourcedValue::value);
     }
 
-    private static PreflightFinding invalid(String message, String remedy) {
+    private static PreflightFinding invalidCertificate(String message, String remedy) {
         return new PreflightFinding(Kind.INVALID_CERTIFICATE, message, remedy);
     }
 }

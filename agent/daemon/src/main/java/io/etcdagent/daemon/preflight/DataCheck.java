@@ -81,29 +81,30 @@ final class DataCheck {
 
     private List<PreflightFinding> inspect(NextStart nextStart, ClusterView cluster, boolean joining)
             throws IOException {
-        Path configured = nextStart.settings().walDirectory().value();
-        Optional<Path> running =
-                nextStart.running().map(settings -> settings.walDirectory().value());
-        if (isHidden.test(configured)) {
-            return List.of(notChecked("the agent's sandbox hides " + configured));
+        Path configuredWal = nextStart.settings().walDirectory().value();
+        Optional<Path> runningWal = nextStart
+                .runningSettings()
+                .map(settings -> settings.walDirectory().value());
+        if (isHidden.test(configuredWal)) {
+            return List.of(notChecked("the agent's sandbox hides " + configuredWal));
         }
         if (!nextStart.isComplete()) {
-            return checkBehindWrapper(nextStart, cluster, running.orElse(configured), joining);
+            return checkBehindWrapper(nextStart, cluster, runningWal.orElse(configuredWal), joining);
         }
-        if (!hasWal(configured)) {
+        if (!hasWal(configuredWal)) {
             return joining || isAddedManually(nextStart.settings(), cluster)
                     ? List.of()
-                    : List.of(noData(nextStart, cluster, configured, running));
+                    : List.of(noData(nextStart, cluster, configuredWal, runningWal));
         }
 
-        if (running.isPresent() && hasWal(running.get()) && !Files.isSameFile(running.get(), configured)) {
+        if (runningWal.isPresent() && hasWal(runningWal.get()) && !Files.isSameFile(runningWal.get(), configuredWal)) {
             return List.of(new PreflightFinding(
                     Kind.WRONG_DATA,
-                    "etcd would start with the data in " + configured + ", but its current data is in " + running.get()
-                            + ".",
+                    "etcd would start with the data in " + configuredWal + ", but its current data is in "
+                            + runningWal.get() + ".",
                     MOVED_DATA_REMEDY));
         }
-        List<PreflightFinding> findings = new ArrayList<>(checkOwner(configured, nextStart, cluster));
+        List<PreflightFinding> findings = new ArrayList<>(checkOwner(configuredWal, nextStart, cluster));
         Path databaseFile = databaseFile(nextStart.settings());
         if (Files.notExists(databaseFile) && !joining) {
             // With a separate WAL directory, this means that the data directory is lost or not mounted.
@@ -116,20 +117,20 @@ final class DataCheck {
     }
 
     private List<PreflightFinding> checkBehindWrapper(
-            NextStart nextStart, ClusterView cluster, Path expected, boolean joining) throws IOException {
-        Optional<Path> lastKnown = lastWalDirectory.read().map(String::strip).map(Path::of);
-        if (hasWal(expected)) {
-            if (!expected.equals(lastKnown.orElse(null))) {
-                save(expected);
+            NextStart nextStart, ClusterView cluster, Path expectedWal, boolean joining) throws IOException {
+        Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
+        if (hasWal(expectedWal)) {
+            if (!expectedWal.equals(lastKnownWal.orElse(null))) {
+                save(expectedWal);
             }
             return List.of();
         }
-        if (lastKnown.isEmpty()) {
+        if (lastKnownWal.isEmpty()) {
             return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
         }
-        return joining || hasWal(lastKnown.get())
+        return joining || hasWal(lastKnownWal.get())
                 ? List.of()
-                : List.of(noData(nextStart, cluster, lastKnown.get(), Optional.empty()));
+                : List.of(noData(nextStart, cluster, lastKnownWal.get(), Optional.empty()));
     }
 
     private void save(Path directory) {
@@ -168,12 +169,12 @@ final class DataCheck {
     }
 
     private static PreflightFinding noData(
-            NextStart nextStart, ClusterView cluster, Path directory, Optional<Path> running) throws IOException {
+            NextStart nextStart, ClusterView cluster, Path directory, Optional<Path> runningWal) throws IOException {
         String message = "There is no data in " + directory
                 + ", so etcd could bootstrap an empty cluster with the old cluster ID.";
-        if (running.isPresent() && hasWal(running.get())) {
+        if (runningWal.isPresent() && hasWal(runningWal.get())) {
             return new PreflightFinding(
-                    Kind.WRONG_DATA, message + " Its data is in " + running.get() + ".", MOVED_DATA_REMEDY);
+                    Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", MOVED_DATA_REMEDY);
         }
         return new PreflightFinding(
                 Kind.NO_DATA,
@@ -191,10 +192,11 @@ final class DataCheck {
             return "If the cluster's data is lost, run etcd-agentctl rebuild --backup FILE. Only to create a new cluster: systemctl start "
                     + nextStart.unit();
         }
-        if (nextStart.running().isPresent() && cluster.members().get().voters().size() == 1) {
+        if (nextStart.runningSettings().isPresent()
+                && cluster.members().get().voters().size() == 1) {
             return "If the files were deleted, the running etcd has the only copy, so do not stop it yet. First run etcd-agentctl backup now, then: etcd-agentctl rebuild --backup FILE";
         }
-        String stop = nextStart.running().isPresent() ? "etcd-agentctl stop && " : "";
+        String stop = nextStart.runningSettings().isPresent() ? "etcd-agentctl stop && " : "";
         return "If this member's data is lost, run: "
                 + (cluster.isListStale() ? "etcd-agentctl diagnose" : stop + "etcd-agentctl recover");
     }
@@ -211,12 +213,12 @@ final class DataCheck {
         }
         ClusterId clusterId = new ClusterId(metadata.get().clusterId());
         MemberId memberId = new MemberId(metadata.get().memberId());
-        ClusterId expected = cluster.members().get().clusterId();
-        if (!clusterId.equals(expected)) {
+        ClusterId expectedClusterId = cluster.members().get().clusterId();
+        if (!clusterId.equals(expectedClusterId)) {
             return List.of(new PreflightFinding(
                     Kind.WRONG_DATA,
                     "The data in " + directory + " belongs to cluster " + clusterId.hex()
-                            + ", but this node belongs to cluster " + expected.hex() + ".",
+                            + ", but this node belongs to cluster " + expectedClusterId.hex() + ".",
                     "Restore this member's data. If all members were restored from the same snapshot, run on each host: systemctl start --no-block "
                             + nextStart.unit() + ". " + replaceAdvice(nextStart, cluster)));
         }

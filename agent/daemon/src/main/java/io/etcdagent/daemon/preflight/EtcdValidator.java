@@ -77,14 +77,14 @@ final class EtcdValidator {
      * @throws IOException if etcd times out or cannot be run
      */
     List<PreflightFinding> validate(NextStart nextStart, Path program, List<Path> files) throws IOException {
-        Object input = List.of(
+        Object cacheKey = List.of(
                 nextStart.command(),
                 nextStart.configFile(),
                 nextStart.settings().workingDirectory(),
                 ResultCache.fingerprint(program),
                 files.stream().map(ResultCache::fingerprint).toList());
         return validationCache.get(
-                input,
+                cacheKey,
                 () -> nextStart.configFile().isPresent()
                         ? validateFile(
                                 nextStart, program, nextStart.configFile().get())
@@ -95,7 +95,7 @@ final class EtcdValidator {
         Map<String, String> variables = variables(nextStart.command());
         Command.Result result = runWithOverrides(nextStart, program, overrides(nextStart.settings()), variables);
         List<PreflightFinding> findings = new ArrayList<>(parseRejection(nextStart, result));
-        List<String> unknown = parseUnrecognized(result).stream()
+        List<String> unknownSettings = parseUnrecognized(result).stream()
                 .flatMap(name -> nextStart.command().variable(name).stream())
                 // Units also use unrecognized variables to build the command line.
                 .filter(variable ->
@@ -103,8 +103,8 @@ final class EtcdValidator {
                 .filter(variable -> !nextStart.command().flags().containsValue(variable.value()))
                 .map(SourcedValue::source)
                 .toList();
-        if (!unknown.isEmpty()) {
-            findings.add(ignoredSettings(String.join(", ", unknown)));
+        if (!unknownSettings.isEmpty()) {
+            findings.add(ignoredSettings(String.join(", ", unknownSettings)));
         }
         return findings;
     }
@@ -130,16 +130,16 @@ final class EtcdValidator {
                     "Correct its owner or mode"));
         }
         Map<String, String> overrides = overrides(nextStart.settings());
-        Set<String> replaced = new HashSet<>(REMOVED_SETTINGS);
-        replaced.addAll(overrides.keySet());
-        String added = overrides.entrySet().stream()
+        Set<String> replacedKeys = new HashSet<>(REMOVED_SETTINGS);
+        replacedKeys.addAll(overrides.keySet());
+        String overridesYaml = overrides.entrySet().stream()
                 .map(entry -> entry.getKey().equals("log-outputs")
                         ? "log-outputs: [stderr]\n"
                         : entry.getKey() + ": '" + entry.getValue().replace("'", "''") + "'\n")
                 .collect(Collectors.joining());
         Path copy;
         try {
-            copy = writeTemporary(file.rewrite(replaced, added), switchesUser ? "rw-r--r--" : "rw-------");
+            copy = writeTemporary(file.rewrite(replacedKeys, overridesYaml), switchesUser ? "rw-r--r--" : "rw-------");
         } catch (IOException e) {
             // A full disk is a common reason for a restart and must not block it.
             return List.of(new PreflightFinding(
@@ -160,9 +160,9 @@ final class EtcdValidator {
         } finally {
             Files.deleteIfExists(copy);
         }
-        List<String> unknown = findUnknownKeys(nextStart, program, file);
-        if (!unknown.isEmpty()) {
-            findings.add(ignoredSettings(String.join(", ", unknown) + " in " + file.path()));
+        List<String> unknownSettings = findUnknownKeys(nextStart, program, file);
+        if (!unknownSettings.isEmpty()) {
+            findings.add(ignoredSettings(String.join(", ", unknownSettings) + " in " + file.path()));
         }
         return findings;
     }
@@ -312,7 +312,7 @@ final class EtcdValidator {
         if (reason.contains(UNCREATABLE_DIRECTORY)) {
             return List.of();
         }
-        String quoted = reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH))
+        String excerpt = reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH))
                 .replaceAll("\\p{C}", "?");
         String location = nextStart
                 .configFile()
@@ -320,7 +320,7 @@ final class EtcdValidator {
                 .orElse("the unit or its environment file: systemctl cat " + nextStart.unit());
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
-                "etcd rejects its settings: " + quoted + (quoted.endsWith(".") ? "" : "."),
+                "etcd rejects its settings: " + excerpt + (excerpt.endsWith(".") ? "" : "."),
                 "Correct them in " + location));
     }
 

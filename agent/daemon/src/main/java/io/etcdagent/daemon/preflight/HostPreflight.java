@@ -39,7 +39,7 @@ public final class HostPreflight implements Preflight {
     private static final Path CREDENTIALS = Path.of("/run/credentials");
 
     /** The directories that etcd-agent.service hides from the agent (ProtectHome=, PrivateTmp=). */
-    public static final List<Path> SANDBOXED = Stream.of("/home", "/root", "/run/user", "/tmp", "/var/tmp")
+    public static final List<Path> SANDBOXED_DIRECTORIES = Stream.of("/home", "/root", "/run/user", "/tmp", "/var/tmp")
             .map(Path::of)
             .toList();
 
@@ -62,7 +62,7 @@ public final class HostPreflight implements Preflight {
 
     private final NextStartReader reader;
     private final Path joinFile;
-    private final List<Path> sandboxed;
+    private final List<Path> sandboxedDirectories;
     private final Time time;
     private final EtcdValidator validator = new EtcdValidator();
     private final CertificateCheck certificateCheck;
@@ -73,18 +73,18 @@ public final class HostPreflight implements Preflight {
      *
      * @param joinFile the file that contains the {@link JoinSettings}
      * @param agentCa the CA file that the agent verifies its member with
-     * @param sandboxed the directories whose contents may be hidden from this process
+     * @param sandboxedDirectories the directories whose contents may be hidden from this process
      */
     public HostPreflight(
             NextStartReader reader,
             Path joinFile,
             Path stateDirectory,
             Optional<Path> agentCa,
-            List<Path> sandboxed,
+            List<Path> sandboxedDirectories,
             Time time) {
         this.reader = reader;
         this.joinFile = joinFile;
-        this.sandboxed = sandboxed;
+        this.sandboxedDirectories = sandboxedDirectories;
         this.time = time;
         this.certificateCheck = new CertificateCheck(agentCa);
         this.dataCheck = new DataCheck(new AtomicFile(stateDirectory.resolve("wal-directory")), this::isHidden);
@@ -101,7 +101,7 @@ public final class HostPreflight implements Preflight {
             findings.addAll(checkNotRebuilt(nextStart, cluster));
             if (nextStart.isComplete()) {
                 findings.addAll(checkPeerUrls(nextStart, cluster));
-                findings.addAll(checkIgnored(nextStart));
+                findings.addAll(checkIgnoredSettings(nextStart));
             }
             findings.addAll(checkWithEtcd(nextStart, cluster));
         } catch (UnitException | IOException e) {
@@ -119,7 +119,7 @@ public final class HostPreflight implements Preflight {
     private boolean isHidden(Path path) {
         return path.startsWith(CREDENTIALS)
                 ? !Files.exists(path)
-                : sandboxed.stream()
+                : sandboxedDirectories.stream()
                         .filter(root -> path.startsWith(root) && !path.equals(root))
                         .anyMatch(root -> !Files.exists(root.resolve(path.getName(root.getNameCount()))));
     }
@@ -134,11 +134,11 @@ public final class HostPreflight implements Preflight {
                     "Run: systemctl daemon-reload"));
         }
         // With a wrapper, the config file path may refer to a container's file system.
-        boolean definite = nextStart.command().isEtcd()
+        boolean errorsAreCertain = nextStart.command().isEtcd()
                 && nextStart.command().argv().stream().noneMatch(this::isHiddenFileArgument);
         for (ConfigProblem error : nextStart.errors()) {
             findings.add(
-                    definite
+                    errorsAreCertain
                             ? new PreflightFinding(
                                     Kind.SETTINGS_REJECTED,
                                     error.message() + ".",
@@ -146,7 +146,7 @@ public final class HostPreflight implements Preflight {
                                             + nextStart.unit())
                             : notChecked(error.message()));
         }
-        nextStart.unreadable().forEach(problem -> findings.add(notChecked(problem.message())));
+        nextStart.unreadableFiles().forEach(problem -> findings.add(notChecked(problem.message())));
         if (!nextStart.command().isEtcd()) {
             findings.add(notChecked(nextStart.unit() + " runs etcd through "
                     + nextStart.command().program()));
@@ -175,14 +175,16 @@ public final class HostPreflight implements Preflight {
                     remedy));
         }
         if (!nextStart.command().isEtcd()
-                && FORCE_NEW_CLUSTER.matcher(wrapperText(nextStart.command())).find()) {
+                && FORCE_NEW_CLUSTER
+                        .matcher(readWrapperText(nextStart.command()))
+                        .find()) {
             return List.of(new PreflightFinding(
                     Kind.FORCE_NEW_CLUSTER,
                     nextStart.command().program() + " in " + nextStart.unit() + " sets force-new-cluster" + effect,
                     remedy));
         }
         boolean runningWithFlag = nextStart
-                .running()
+                .runningSettings()
                 .map(settings -> settings.isEnabled("force-new-cluster"))
                 .orElse(false);
         if (!nextStart.isComplete() && runningWithFlag) {
@@ -194,7 +196,7 @@ public final class HostPreflight implements Preflight {
         return List.of();
     }
 
-    private static String wrapperText(EtcdCommand command) throws IOException {
+    private static String readWrapperText(EtcdCommand command) throws IOException {
         String text = String.join(" ", command.argv());
         if (!command.script()) {
             return text;
@@ -222,25 +224,25 @@ public final class HostPreflight implements Preflight {
         if (member.isEmpty()) {
             return List.of();
         }
-        List<URI> listed = member.get().peerUrls();
-        SourcedValue<List<URI>> advertised = nextStart.settings().urls("initial-advertise-peer-urls");
+        List<URI> listedUrls = member.get().peerUrls();
+        SourcedValue<List<URI>> advertisedUrls = nextStart.settings().urls("initial-advertise-peer-urls");
         if (nextStart.settings().isSet("initial-advertise-peer-urls")
-                && !advertised.value().isEmpty()
-                && Collections.disjoint(listed, advertised.value())) {
+                && !advertisedUrls.value().isEmpty()
+                && Collections.disjoint(listedUrls, advertisedUrls.value())) {
             return List.of(new PreflightFinding(
                     Kind.PEER_URL_MISMATCH,
-                    "The member list has " + joinUrls(listed) + " for this member, but " + advertised.source() + " is "
-                            + joinUrls(advertised.value()) + ".",
+                    "The member list has " + joinUrls(listedUrls) + " for this member, but " + advertisedUrls.source()
+                            + " is " + joinUrls(advertisedUrls.value()) + ".",
                     "Revert the setting. If the address has changed, update the member: etcdctl member update "
-                            + member.get().id().hex() + " --peer-urls=" + joinUrls(advertised.value())));
+                            + member.get().id().hex() + " --peer-urls=" + joinUrls(advertisedUrls.value())));
         }
         // Only a change is reported, because NAT or a proxy may explain a constant difference.
-        if (nextStart.running().isPresent()
-                && listensOn(nextStart.running().get(), listed)
-                && !listensOn(nextStart.settings(), listed)) {
+        if (nextStart.runningSettings().isPresent()
+                && listensOn(nextStart.runningSettings().get(), listedUrls)
+                && !listensOn(nextStart.settings(), listedUrls)) {
             return List.of(new PreflightFinding(
                     Kind.PEER_URL_MISMATCH,
-                    "etcd would no longer listen on its peer URL " + joinUrls(listed) + " ("
+                    "etcd would no longer listen on its peer URL " + joinUrls(listedUrls) + " ("
                             + nextStart.settings().urls("listen-peer-urls").source() + ").",
                     "Revert the setting"));
         }
@@ -249,12 +251,12 @@ public final class HostPreflight implements Preflight {
 
     private static boolean listensOn(EtcdSettings settings, List<URI> peerUrls) {
         return settings.urls("listen-peer-urls").value().stream()
-                .anyMatch(listen -> peerUrls.stream()
-                        .anyMatch(peer -> peer.getScheme().equals(listen.getScheme())
-                                && UrlHost.port(peer) == UrlHost.port(listen)
-                                && (EtcdSettings.isWildcard(listen)
-                                        || UrlHost.of(peer).equals(UrlHost.of(listen))
-                                        || !UrlHost.of(peer).matches("[\\d.]+"))));
+                .anyMatch(listenUrl -> peerUrls.stream()
+                        .anyMatch(peerUrl -> peerUrl.getScheme().equals(listenUrl.getScheme())
+                                && UrlHost.port(peerUrl) == UrlHost.port(listenUrl)
+                                && (EtcdSettings.isWildcard(listenUrl)
+                                        || UrlHost.of(peerUrl).equals(UrlHost.of(listenUrl))
+                                        || !UrlHost.of(peerUrl).matches("[\\d.]+"))));
     }
 
     private static String joinUrls(List<URI> urls) {
@@ -262,14 +264,14 @@ public final class HostPreflight implements Preflight {
     }
 
     /** etcd ignores flags and variables if it has a config file (etcdmain/config.go). */
-    private static List<PreflightFinding> checkIgnored(NextStart nextStart) {
+    private static List<PreflightFinding> checkIgnoredSettings(NextStart nextStart) {
         if (nextStart.configFile().isEmpty()) {
             return List.of();
         }
         ConfigFile file = nextStart.configFile().get();
         EtcdSettings commandSettings =
                 EtcdSettings.of(nextStart.command(), nextStart.settings().workingDirectory());
-        List<String> ignored = commandSettings.names().stream()
+        List<String> ignoredSettings = commandSettings.names().stream()
                 .filter(name -> commandSettings.isSet(name) && !name.equals("config-file"))
                 .filter(name -> !commandSettings
                         .get(name)
@@ -279,17 +281,17 @@ public final class HostPreflight implements Preflight {
                 .map(name -> commandSettings.get(name).orElseThrow().source())
                 .toList();
         List<PreflightFinding> findings = new ArrayList<>();
-        if (!ignored.isEmpty()) {
+        if (!ignoredSettings.isEmpty()) {
             findings.add(new PreflightFinding(
                     Kind.IGNORED_SETTINGS,
-                    "etcd uses a config file and therefore ignores " + String.join(", ", ignored) + ".",
+                    "etcd uses a config file and therefore ignores " + String.join(", ", ignoredSettings) + ".",
                     "Move them into " + file.path() + ", or remove them"));
         }
-        if (!file.misplaced().isEmpty()) {
+        if (!file.misplacedKeys().isEmpty()) {
             findings.add(
                     new PreflightFinding(
                             Kind.IGNORED_SETTINGS,
-                            "etcd ignores " + String.join(", ", file.misplaced()) + " in " + file.path() + ".",
+                            "etcd ignores " + String.join(", ", file.misplacedKeys()) + " in " + file.path() + ".",
                             "Move TLS settings under client-transport-security or peer-transport-security. In both sections, the keys are cert-file, key-file and trusted-ca-file"));
         }
         return findings;
@@ -319,15 +321,15 @@ public final class HostPreflight implements Preflight {
                 .version(nextStart, program)
                 .filter(version -> !allMembersRunMinorVersion(version, cluster))
                 .ifPresent(version -> clusterVersion(nextStart, cluster)
-                        .flatMap(current -> checkVersion(program, version, current))
+                        .flatMap(clusterVersion -> checkVersion(program, version, clusterVersion))
                         .ifPresent(findings::add));
         if (!nextStart.isComplete()) {
             return findings;
         }
         List<Path> files = CertificateCheck.files(nextStart.settings());
-        Optional<Path> hidden = files.stream().filter(this::isHidden).findFirst();
-        if (hidden.isPresent()) {
-            findings.add(notChecked("the agent's sandbox hides " + hidden.get()));
+        Optional<Path> hiddenFile = files.stream().filter(this::isHidden).findFirst();
+        if (hiddenFile.isPresent()) {
+            findings.add(notChecked("the agent's sandbox hides " + hiddenFile.get()));
             return findings;
         }
         findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
@@ -364,18 +366,19 @@ public final class HostPreflight implements Preflight {
     }
 
     /** etcd does not refuse to skip a minor version, and the older members then panic on messages from the new one. */
-    static Optional<PreflightFinding> checkVersion(Path program, EtcdVersion version, EtcdVersion cluster) {
-        int minorsAhead = version.minor() - cluster.minor();
-        if (version.major() == cluster.major() && (minorsAhead == 0 || minorsAhead == 1)) {
+    static Optional<PreflightFinding> checkVersion(Path program, EtcdVersion version, EtcdVersion clusterVersion) {
+        int minorsAhead = version.minor() - clusterVersion.minor();
+        if (version.major() == clusterVersion.major() && (minorsAhead == 0 || minorsAhead == 1)) {
             return Optional.empty();
         }
-        String current = cluster.major() + "." + cluster.minor();
+        String currentVersion = clusterVersion.major() + "." + clusterVersion.minor();
         return Optional.of(new PreflightFinding(
                 Kind.VERSION_SKEW,
-                program + " is etcd " + version + ", but the cluster version is " + current
+                program + " is etcd " + version + ", but the cluster version is " + currentVersion
                         + (minorsAhead < 0
                                 ? ", which an older etcd cannot join."
                                 : ", and skipping a minor version can crash the other members."),
-                "Install etcd " + current + " or " + cluster.major() + "." + (cluster.minor() + 1) + " as " + program));
+                "Install etcd " + currentVersion + " or " + clusterVersion.major() + "." + (clusterVersion.minor() + 1)
+                        + " as " + program));
     }
 }

@@ -34,7 +34,7 @@ public final class PreflightMonitor implements AutoCloseable {
     private final Supplier<ClusterView> cluster;
     private final Loop loop;
     private final AtomicReference<@Nullable CompletableFuture<Void>> pendingRefresh = new AtomicReference<>();
-    private volatile @Nullable CheckView latest;
+    private volatile @Nullable CheckView latestCheck;
     private boolean firstPoll = true;
 
     public PreflightMonitor(Supplier<PreflightReport> preflight, Supplier<ClusterView> cluster, Time time) {
@@ -55,7 +55,7 @@ public final class PreflightMonitor implements AutoCloseable {
             return INITIAL_DELAY;
         }
         CheckView view = toView(preflight.get(), cluster.get());
-        latest = view;
+        latestCheck = view;
         if (request != null) {
             request.complete(null);
         }
@@ -68,15 +68,15 @@ public final class PreflightMonitor implements AutoCloseable {
 
     /** Requests a check that starts after this call. Concurrent callers share the same check. */
     public CompletableFuture<Void> refresh() {
-        CompletableFuture<Void> created = new CompletableFuture<>();
-        CompletableFuture<Void> pending = pendingRefresh.compareAndExchange(null, created);
+        CompletableFuture<Void> newRequest = new CompletableFuture<>();
+        CompletableFuture<Void> pendingRequest = pendingRefresh.compareAndExchange(null, newRequest);
         loop.wake();
-        return (pending == null ? created : pending).copy();
+        return (pendingRequest == null ? newRequest : pendingRequest).copy();
     }
 
     /** Returns the {@code next-start} health check, or empty until the first preflight has completed. */
     public Optional<CheckView> latestCheck() {
-        return Optional.ofNullable(latest);
+        return Optional.ofNullable(latestCheck);
     }
 
     static CheckView toView(PreflightReport report, ClusterView cluster) {

@@ -28,12 +28,12 @@ final class ResultCache<V> {
         this.isReusable = isReusable;
     }
 
-    V get(Object input, Computation<V> computation) throws IOException {
-        if (entry != null && entry.getKey().equals(input)) {
+    V get(Object key, Computation<V> computation) throws IOException {
+        if (entry != null && entry.getKey().equals(key)) {
             return entry.getValue();
         }
         V result = computation.compute();
-        entry = isReusable.test(result) ? Map.entry(input, result) : null;
+        entry = isReusable.test(result) ? Map.entry(key, result) : null;
         return result;
     }
 

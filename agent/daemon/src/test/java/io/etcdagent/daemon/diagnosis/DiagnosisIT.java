@@ -70,7 +70,7 @@ final class DiagnosisIT {
         try {
             scenario.fault().inject(fixture);
             awaitOutcome(fixture.faultyMember(), outcome);
-            assertDiagnosis(outcome.cause().orElseThrow(), outcome, fixture.diagnosis());
+            assertDiagnosis(outcome.cause().orElseThrow(), outcome, fixture.diagnose());
         } finally {
             if (scenario.destructive() || !tryReset(fixture)) {
                 cluster = null;

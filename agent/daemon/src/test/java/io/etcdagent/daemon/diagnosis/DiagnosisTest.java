@@ -98,7 +98,7 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_healthyMember_findsNothing() {
-        DiagnosisReport diagnosis = assertFindings(List.of(), healthy().logged("ready to serve client requests"));
+        DiagnosisReport diagnosis = assertFindings(List.of(), healthy().withLog("ready to serve client requests"));
 
         assertTrue(diagnosis.healthy());
         assertEquals(List.of(), diagnosis.ruledOut());
@@ -129,7 +129,7 @@ final class DiagnosisTest {
     void diagnose_rollbackPanic_recommendsRecovery() {
         FindingView cause = assertRecoverable(
                 List.of(ROLLED_BACK, SLOW_DISK),
-                crashLooping(3, 2).logged(SLOW_LINE, ROLLED_BACK_LINE, "goroutine 1 [running]:"));
+                crashLooping(3, 2).withLog(SLOW_LINE, ROLLED_BACK_LINE, "goroutine 1 [running]:"));
 
         assertEquals(ROLLED_BACK_LINE, cause.evidence());
         assertTrue(cause.diagnosis().contains("m1 (8000000000000001)"), cause.diagnosis());
@@ -151,8 +151,8 @@ final class DiagnosisTest {
     @Test
     void diagnose_unknownPanic_isOnlyAFallback() {
         String panic = "panic: unrecognized error";
-        EvidenceFixture unknown = crashLooping(3, 2)
-                .logged(
+        EvidenceFixture fixture = crashLooping(3, 2)
+                .withLog(
                         panic,
                         "",
                         "goroutine 1 [running]:",
@@ -162,16 +162,16 @@ final class DiagnosisTest {
                         "\tgo.etcd.io/etcd/main.go:28 +0x17");
 
         assertEquals(
-                List.of(panic), assertFindings(List.of(UNKNOWN_ERROR), unknown).logTail());
+                List.of(panic), assertFindings(List.of(UNKNOWN_ERROR), fixture).logTail());
         assertFindings(
                 List.of(PORT_IN_USE),
-                crashLooping(3, 1).logged("listen tcp 10.0.0.1:2380: bind: address already in use", panic));
+                crashLooping(3, 1).withLog("listen tcp 10.0.0.1:2380: bind: address already in use", panic));
     }
 
     @Test
     void diagnose_healthyMember_rulesOutOldLogLines() {
         DiagnosisReport diagnosis = assertFindings(
-                List.of(), healthy().logged(ROLLED_BACK_LINE, SLOW_LINE, BOOTSTRAPPED_LINE, TIMED_OUT_LINE));
+                List.of(), healthy().withLog(ROLLED_BACK_LINE, SLOW_LINE, BOOTSTRAPPED_LINE, TIMED_OUT_LINE));
 
         assertTrue(diagnosis.healthy());
         assertRuledOut(List.of(WIPED, ROLLED_BACK, NO_QUORUM, SLOW_DISK), "is healthy", diagnosis);
@@ -180,18 +180,18 @@ final class DiagnosisTest {
     @Test
     void diagnose_autoRestart_usesPreviousInvocation() {
         assertFindings(
-                List.of(ROLLED_BACK), crashLooping(3, 2).logged("starting").loggedBefore(ROLLED_BACK_LINE));
+                List.of(ROLLED_BACK), crashLooping(3, 2).withLog("starting").withPreviousLog(ROLLED_BACK_LINE));
     }
 
     @Test
     void diagnose_emptyWal_isWipedOnlyWithoutSnapshot() {
         DiskEvidence freshWal = disk(DirectoryState.NOT_EMPTY, 1, OptionalLong.empty(), 50_000_000_000L);
-        assertRecoverable(List.of(WIPED), crashLooping(3, 2).disk(freshWal).logged(WIPED_LINE));
+        assertRecoverable(List.of(WIPED), crashLooping(3, 2).disk(freshWal).withLog(WIPED_LINE));
 
-        DiagnosisReport contradicted =
-                assertFindings(List.of(UNKNOWN_ERROR), crashLooping(3, 2).logged(WIPED_LINE));
-        assertRuledOut(List.of(WIPED), "snapshot at index 100", contradicted);
-        assertFalse(contradicted.healthy());
+        DiagnosisReport diagnosis =
+                assertFindings(List.of(UNKNOWN_ERROR), crashLooping(3, 2).withLog(WIPED_LINE));
+        assertRuledOut(List.of(WIPED), "snapshot at index 100", diagnosis);
+        assertFalse(diagnosis.healthy());
     }
 
     @ParameterizedTest
@@ -213,8 +213,8 @@ final class DiagnosisTest {
                     down(failed("timeout", 0)),
                     down(failed("start-limit-hit", 1)),
                     down(failed("exit-code", 200)),
-                    crashLooping(3, 1).logged(BOOTSTRAPPED_LINE),
-                    crashLooping(3, 2).logged(UNKNOWN_FLAG_LINE))) {
+                    crashLooping(3, 1).withLog(BOOTSTRAPPED_LINE),
+                    crashLooping(3, 2).withLog(UNKNOWN_FLAG_LINE))) {
                 if (!quorum) {
                     fixture.cluster(DiagnosisTest::loseQuorum);
                 }
@@ -231,11 +231,11 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_unknownHostWithoutData_omitsAgentStart() {
-        EvidenceFixture unknown = down(STOPPED_UNIT)
+        EvidenceFixture fixture = down(STOPPED_UNIT)
                 .disk(diskWithoutData(DirectoryState.EMPTY))
                 .cluster(cluster -> cluster.noMemberList().local(Optional.empty()));
 
-        assertFalse(steps(assertFindings(List.of(STOPPED), unknown)).contains("etcd-agentctl start"));
+        assertFalse(steps(assertFindings(List.of(STOPPED), fixture)).contains("etcd-agentctl start"));
         assertTrue(steps(assertFindings(List.of(STOPPED), down(STOPPED_UNIT))).contains("etcd-agentctl start"));
     }
 
@@ -243,7 +243,7 @@ final class DiagnosisTest {
     void diagnose_agentRetryingStart_omitsStart() {
         assertFalse(steps(assertFindings(
                         List.of(SETTINGS_REJECTED),
-                        crashLooping(3, 2).restarting().logged(UNKNOWN_FLAG_LINE)))
+                        crashLooping(3, 2).restarting().withLog(UNKNOWN_FLAG_LINE)))
                 .contains("etcd-agentctl start"));
     }
 
@@ -263,7 +263,7 @@ final class DiagnosisTest {
             assertFindings(
                     List.of(QUORUM_UNKNOWN),
                     healthy()
-                            .logged(TIMED_OUT_LINE)
+                            .withLog(TIMED_OUT_LINE)
                             .cluster(cluster -> cluster.unreachable(1, liveness)
                                     .unreachable(2, liveness)
                                     .unreachable(3)));
@@ -296,7 +296,7 @@ final class DiagnosisTest {
         FindingView cause = assertFindings(
                 List.of(SETTINGS_REJECTED),
                 RecoveryAdvice.NOT_RECOMMENDED,
-                crashLooping(3, 1).logged(lines));
+                crashLooping(3, 1).withLog(lines));
 
         assertEquals(lines[lines.length - 1], cause.evidence());
     }
@@ -306,21 +306,21 @@ final class DiagnosisTest {
         assertFindings(
                 List.of(CRASHED_LOADING_DATA),
                 RecoveryAdvice.OPERATOR_DECISION,
-                crashLooping(3, 2).logged(CONFIGURING_LINE, LOADING_DATA_LINE, "panic: unrecognized error"));
+                crashLooping(3, 2).withLog(CONFIGURING_LINE, LOADING_DATA_LINE, "panic: unrecognized error"));
         assertFindings(
                 List.of(UNKNOWN_ERROR),
                 crashLooping(3, 2)
-                        .logged(CONFIGURING_LINE, LOADING_DATA_LINE, SERVER_START_LINE, "panic: unrecognized error"));
+                        .withLog(CONFIGURING_LINE, LOADING_DATA_LINE, SERVER_START_LINE, "panic: unrecognized error"));
         assertFindings(
                 List.of(UNKNOWN_ERROR),
-                crashLooping(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"unrecognized error\"}"));
+                crashLooping(3, 1).withLog("{\"level\":\"fatal\",\"msg\":\"unrecognized error\"}"));
     }
 
     @Test
     void diagnose_badSettingAndLostDisk_reportsBoth() {
         assertFindings(
                 List.of(WIPED, SETTINGS_REJECTED),
-                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).logged(UNKNOWN_FLAG_LINE));
+                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).withLog(UNKNOWN_FLAG_LINE));
     }
 
     @Test
@@ -329,7 +329,7 @@ final class DiagnosisTest {
                 "2026-12-25 20:56:39.089841 C | etcdmain: cannot access data directory: mkdir m1.etcd: permission denied";
         EvidenceFixture fixture = crashLooping(3, 1)
                 .disk(diskWithoutData(DirectoryState.MISSING))
-                .logged(CONFIGURING_LINE, LOADING_DATA_LINE, line);
+                .withLog(CONFIGURING_LINE, LOADING_DATA_LINE, line);
         assertFindings(List.of(WIPED, DATA_DIR_MISSING), fixture);
 
         DiagnosisReport diagnosis = assertFindings(List.of(DATA_DIR_NOT_SET), fixture.setting("data-dir", ""));
@@ -349,7 +349,7 @@ final class DiagnosisTest {
         DiagnosisReport diagnosis = assertFindings(
                 List.of(V2_LEFTOVERS),
                 crashLooping(3, 2)
-                        .logged(
+                        .withLog(
                                 CONFIGURING_LINE,
                                 LOADING_DATA_LINE,
                                 SERVER_START_LINE,
@@ -365,7 +365,7 @@ final class DiagnosisTest {
         assertFindings(
                 List.of(SETTINGS_REJECTED),
                 crashLooping(3, 2)
-                        .logged(
+                        .withLog(
                                 CONFIGURING_LINE,
                                 LOADING_DATA_LINE,
                                 SERVER_START_LINE,
@@ -373,25 +373,25 @@ final class DiagnosisTest {
                                 UNKNOWN_FLAG_LINE));
         assertFindings(
                 List.of(SETTINGS_REJECTED),
-                crashLooping(3, 2).loggedBefore(ROLLED_BACK_LINE).logged(UNKNOWN_FLAG_LINE));
+                crashLooping(3, 2).withPreviousLog(ROLLED_BACK_LINE).withLog(UNKNOWN_FLAG_LINE));
         assertFindings(
                 List.of(),
                 crashLooping(3, 1)
-                        .loggedBefore(CONFIGURING_LINE, "bind: address already in use")
-                        .logged(CONFIGURING_LINE, LOADING_DATA_LINE));
+                        .withPreviousLog(CONFIGURING_LINE, "bind: address already in use")
+                        .withLog(CONFIGURING_LINE, LOADING_DATA_LINE));
 
-        String mismatch = "request cluster ID mismatch";
-        String added = "{\"level\":\"info\",\"msg\":\"added member\"}";
+        String mismatchLine = "request cluster ID mismatch";
+        String memberAddedLine = "{\"level\":\"info\",\"msg\":\"added member\"}";
         assertFindings(
                 List.of(CLUSTER_ID_MISMATCH),
                 healthy()
                         .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
-                        .logged(added, mismatch));
+                        .withLog(memberAddedLine, mismatchLine));
         assertFindings(
                 List.of(),
                 healthy()
                         .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
-                        .logged(mismatch, added));
+                        .withLog(mismatchLine, memberAddedLine));
     }
 
     @Test
@@ -399,47 +399,48 @@ final class DiagnosisTest {
         EvidenceFixture survivor = healthy()
                 .cluster(cluster ->
                         cluster.readFails(1).unreachable(2).unreachable(3).alarmsUnavailable())
-                .logged("request cluster ID mismatch", "alarm CORRUPT raised by peer 1", SLOW_LINE);
+                .withLog("request cluster ID mismatch", "alarm CORRUPT raised by peer 1", SLOW_LINE);
 
         assertFindings(List.of(NO_QUORUM), survivor);
         assertFindings(
                 List.of(),
-                healthy().cluster(cluster -> cluster.unreachable(3)).logged("remote error: tls: bad certificate"));
+                healthy().cluster(cluster -> cluster.unreachable(3)).withLog("remote error: tls: bad certificate"));
     }
 
     /** By default, etcd 3.4 logs bare messages under systemd. */
     @Test
     void diagnose_bareMessages_detectsStartupStage() {
         String versionLine = "etcd Version: 3.4.23";
-        String exited = "etcd.service: Failed with result 'exit-code'.";
+        String exitLine = "etcd.service: Failed with result 'exit-code'.";
         assertEquals(
                 "unrecognized error",
                 cause(assertFindings(
                                 List.of(SETTINGS_REJECTED),
-                                crashLooping(3, 1).logged(versionLine, "unrecognized error", exited)))
+                                crashLooping(3, 1).withLog(versionLine, "unrecognized error", exitLine)))
                         .evidence());
         assertFindings(
-                List.of(UNKNOWN_ERROR), crashLooping(3, 1).logged(versionLine, "name = m1", "unrecognized error"));
+                List.of(UNKNOWN_ERROR), crashLooping(3, 1).withLog(versionLine, "name = m1", "unrecognized error"));
         assertFindings(
                 List.of(CRASHED_LOADING_DATA),
-                crashLooping(3, 2).logged(versionLine, "name = m1", "panic: unrecognized error"));
+                crashLooping(3, 2).withLog(versionLine, "name = m1", "panic: unrecognized error"));
         assertFindings(
                 List.of(UNKNOWN_ERROR),
                 crashLooping(3, 1)
-                        .logged(Collections.nCopies(50, "the end of a long log").toArray(String[]::new)));
+                        .withLog(
+                                Collections.nCopies(50, "the end of a long log").toArray(String[]::new)));
         assertFindings(
                 List.of(),
                 healthy()
                         .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
-                        .logged("request cluster ID mismatch", "removed member 7 from cluster 8"));
+                        .withLog("request cluster ID mismatch", "removed member 7 from cluster 8"));
     }
 
     @Test
     void nextSteps_resolveRecoveryBlockersFirst() {
-        String remove = "etcdctl member remove ";
+        String removeCommand = "etcdctl member remove ";
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.alarm(2, "NOSPACE")),
-                remove + ClusterFixture.id(1).hex(),
+                removeCommand + ClusterFixture.id(1).hex(),
                 "alarms clear",
                 "ctl recover");
         assertInOrder(
@@ -447,7 +448,7 @@ final class DiagnosisTest {
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.unstarted(4, true)),
                 "ETCDCTL_ENDPOINTS=",
-                remove + ClusterFixture.id(4).hex(),
+                removeCommand + ClusterFixture.id(4).hex(),
                 "ctl recover");
     }
 
@@ -480,20 +481,20 @@ final class DiagnosisTest {
     @Test
     void diagnose_panicWithMissingOrWrongData_isNotRollback() {
         EvidenceFixture emptyDisk =
-                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).logged(ROLLED_BACK_LINE);
+                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).withLog(ROLLED_BACK_LINE);
         assertRuledOut(List.of(ROLLED_BACK), "is empty", assertFindings(List.of(WIPED), emptyDisk));
 
-        String mismatch = "2026-11-27 00:57:49.172878 E | rafthttp: streaming request ignored (ID mismatch got"
+        String mismatchLine = "2026-11-27 00:57:49.172878 E | rafthttp: streaming request ignored (ID mismatch got"
                 + " e60c2dacf6237ebd want 49518cbdcf640e60)";
         assertFindings(
                 List.of(MEMBER_ID_MISMATCH),
                 RecoveryAdvice.OPERATOR_DECISION,
-                crashLooping(3, 2).logged(mismatch, ROLLED_BACK_LINE));
+                crashLooping(3, 2).withLog(mismatchLine, ROLLED_BACK_LINE));
     }
 
     @Test
     void diagnose_unknownDiskState_requiresOperatorDecision() {
-        EvidenceFixture unknownDisk = crashLooping(3, 2).diskUnknown().logged(ROLLED_BACK_LINE);
+        EvidenceFixture unknownDisk = crashLooping(3, 2).diskUnknown().withLog(ROLLED_BACK_LINE);
 
         FindingView cause = assertFindings(List.of(ROLLED_BACK), RecoveryAdvice.OPERATOR_DECISION, unknownDisk);
 
@@ -504,24 +505,24 @@ final class DiagnosisTest {
     void diagnose_removal_requiresQuorumConfirmation() {
         assertRecoverable(
                 List.of(REMOVED),
-                crashLooping(3, 0).cluster(cluster -> cluster.removed(1)).logged(REMOVED_LINE));
+                crashLooping(3, 0).cluster(cluster -> cluster.removed(1)).withLog(REMOVED_LINE));
         assertRecoverable(List.of(REMOVED), crashLooping(3, 0).cluster(cluster -> cluster.removed(1)));
         assertRuledOut(
                 List.of(REMOVED),
                 "is in the current member list",
                 assertFindings(
                         List.of(),
-                        crashLooping(3, 0).logged(REMOVED_LINE, "{\"level\":\"info\",\"msg\":\"removed member\"}")));
+                        crashLooping(3, 0).withLog(REMOVED_LINE, "{\"level\":\"info\",\"msg\":\"removed member\"}")));
         assertRuledOut(
                 List.of(REMOVED),
                 "is in the current member list",
-                assertFindings(List.of(), crashLooping(3, 0).logged(REMOVED_LINE)));
+                assertFindings(List.of(), crashLooping(3, 0).withLog(REMOVED_LINE)));
         assertFindings(
                 List.of(REMOVED),
                 RecoveryAdvice.OPERATOR_DECISION,
                 crashLooping(3, 0)
                         .cluster(cluster -> cluster.removed(1).listAge(Duration.ofMinutes(5)))
-                        .logged(REMOVED_LINE));
+                        .withLog(REMOVED_LINE));
     }
 
     /** A removed member exits with status 0, so its unit looks stopped unless systemd restarts it. */
@@ -529,7 +530,7 @@ final class DiagnosisTest {
     void diagnose_removedMember_isNotReportedAsStopped() {
         assertFindings(
                 List.of(REMOVED),
-                down(STOPPED_UNIT).cluster(cluster -> cluster.removed(1)).logged(REMOVED_LINE));
+                down(STOPPED_UNIT).cluster(cluster -> cluster.removed(1)).withLog(REMOVED_LINE));
     }
 
     @Test
@@ -538,12 +539,12 @@ final class DiagnosisTest {
                 List.of(WIPED),
                 crashLooping(3, 1)
                         .disk(diskWithoutData(DirectoryState.NOT_EMPTY))
-                        .logged(BOOTSTRAPPED_LINE));
+                        .withLog(BOOTSTRAPPED_LINE));
         // The volume has been mounted since the line was logged.
         assertRuledOut(
                 List.of(WIPED),
                 "snapshot at index 100",
-                Diagnosis.of(crashLooping(3, 1).logged(BOOTSTRAPPED_LINE).evidence()));
+                Diagnosis.of(crashLooping(3, 1).withLog(BOOTSTRAPPED_LINE).evidence()));
     }
 
     @Test
@@ -552,7 +553,7 @@ final class DiagnosisTest {
                 List.of(ROLLED_BACK, NO_QUORUM),
                 crashLooping(3, 2)
                         .cluster(cluster -> cluster.unreachable(2).readFails(3))
-                        .logged(ROLLED_BACK_LINE));
+                        .withLog(ROLLED_BACK_LINE));
 
         assertInOrder(
                 cause(diagnosis).nextSteps().toString(), "etcd-agentctl rebuild --dry-run", "etcd-agentctl recover");
@@ -561,7 +562,7 @@ final class DiagnosisTest {
     @Test
     void nextSteps_singleMember_suggestBackupRestore() {
         FindingView cause = cause(assertFindings(
-                List.of(ROLLED_BACK, NO_QUORUM), crashLooping(1, 2).logged(ROLLED_BACK_LINE)));
+                List.of(ROLLED_BACK, NO_QUORUM), crashLooping(1, 2).withLog(ROLLED_BACK_LINE)));
 
         assertTrue(cause.nextSteps().toString().contains("etcd-agentctl rebuild --backup"), cause::toString);
     }
@@ -602,25 +603,27 @@ final class DiagnosisTest {
         assertFindings(List.of(NO_SPACE), healthy().cluster(cluster -> cluster.alarm(2, "NOSPACE")));
         assertFindings(
                 List.of(NO_SPACE),
-                healthy().cluster(ClusterFixture::alarmsUnavailable).logged(line));
+                healthy().cluster(ClusterFixture::alarmsUnavailable).withLog(line));
         assertRuledOut(
                 List.of(NO_SPACE),
                 "The NOSPACE alarm is not active.",
-                assertFindings(List.of(), healthy().logged(line)));
-        FindingView corrupt =
+                assertFindings(List.of(), healthy().withLog(line)));
+        FindingView corruptAlarm =
                 cause(assertFindings(List.of(CORRUPT), healthy().cluster(cluster -> cluster.alarm(0, "CORRUPT"))));
-        assertTrue(corrupt.reasons().toString().contains("does not report which member"), corrupt::toString);
+        assertTrue(corruptAlarm.reasons().toString().contains("does not report which member"), corruptAlarm::toString);
     }
 
     @Test
     void diagnose_otherClusterAtEndpoint_isReported() {
-        EvidenceFixture stray = healthy().cluster(cluster -> cluster.servedBy(ClusterFixture.id(9), new ClusterId(5)));
-        assertTrue(steps(assertFindings(List.of(STRAY_MEMBER), stray)).contains("recover --override data-unusable"));
+        EvidenceFixture strayMember =
+                healthy().cluster(cluster -> cluster.servedBy(ClusterFixture.id(9), new ClusterId(5)));
+        assertTrue(
+                steps(assertFindings(List.of(STRAY_MEMBER), strayMember)).contains("recover --override data-unusable"));
 
         // If the recorded cluster has no quorum, the local data may be the copy to keep.
-        DiagnosisReport undecided =
-                Diagnosis.of(stray.cluster(DiagnosisTest::loseQuorum).evidence());
-        assertEquals(CLUSTER_ID_MISMATCH.wireName(), cause(undecided).id());
+        DiagnosisReport diagnosis =
+                Diagnosis.of(strayMember.cluster(DiagnosisTest::loseQuorum).evidence());
+        assertEquals(CLUSTER_ID_MISMATCH.wireName(), cause(diagnosis).id());
     }
 
     @Test
@@ -642,7 +645,7 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_unreadableWal_isNotRollback() {
-        assertFindings(List.of(), crashLooping(3, 1).mark(7, 900));
+        assertFindings(List.of(), crashLooping(3, 1).highWaterMark(7, 900));
         assertFindings(List.of(DATA_UNREADABLE), crashLooping(3, 1).disk(diskWithoutData(DirectoryState.UNREADABLE)));
     }
 
@@ -653,7 +656,7 @@ final class DiagnosisTest {
                 RecoveryAdvice.NOT_RECOMMENDED,
                 crashLooping(3, 1)
                         .disk(disk(DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), 1_000_000))
-                        .logged("etcdserver: write /var/lib/etcd/member/snap/db: no space left on device"));
+                        .withLog("etcdserver: write /var/lib/etcd/member/snap/db: no space left on device"));
     }
 
     @Test
@@ -662,7 +665,7 @@ final class DiagnosisTest {
                 .mapToObj(number -> "2026-11-27 01:00:00.000000 I | line " + number)
                 .toArray(String[]::new);
 
-        DiagnosisReport diagnosis = assertFindings(List.of(), crashLooping(3, 1).logged(lines));
+        DiagnosisReport diagnosis = assertFindings(List.of(), crashLooping(3, 1).withLog(lines));
 
         assertFalse(diagnosis.healthy());
         assertEquals(20, diagnosis.logTail().size());
@@ -680,14 +683,14 @@ final class DiagnosisTest {
         String hostileLine = "\u001b[2J\u202e\ud83d\ude00" + "x".repeat(3000) + ROLLED_BACK_LINE + "y".repeat(3000);
 
         DiagnosisReport diagnosis =
-                assertFindings(List.of(ROLLED_BACK), crashLooping(3, 2).logged(hostileLine));
+                assertFindings(List.of(ROLLED_BACK), crashLooping(3, 2).withLog(hostileLine));
 
-        String quoted = Objects.requireNonNull(cause(diagnosis).evidence());
-        assertTrue(quoted.contains("tocommit(16152654) is out of range [lastIndex(16061986)]"), quoted);
-        assertTrue(quoted.length() < 500, quoted);
-        String last = diagnosis.logTail().get(0);
-        assertTrue(last.startsWith("?[2J??xxx"), last);
-        assertTrue(last.length() < 500, last);
+        String quotedLine = Objects.requireNonNull(cause(diagnosis).evidence());
+        assertTrue(quotedLine.contains("tocommit(16152654) is out of range [lastIndex(16061986)]"), quotedLine);
+        assertTrue(quotedLine.length() < 500, quotedLine);
+        String lastLine = diagnosis.logTail().get(0);
+        assertTrue(lastLine.startsWith("?[2J??xxx"), lastLine);
+        assertTrue(lastLine.length() < 500, lastLine);
     }
 
     private static EvidenceFixture healthy() {

@@ -135,7 +135,7 @@ final class DiskReaderTest {
     /** Diagnoses a stopped member with the given high-water mark. */
     private DiagnosisReport diagnosis(long highWaterIndex) {
         Evidence evidence = EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
-                .mark(TERM, highWaterIndex)
+                .highWaterMark(TERM, highWaterIndex)
                 .evidence();
         return new Diagnostics(
                         evidence.node(),
@@ -312,44 +312,45 @@ final class DiskReaderTest {
     void diagnose_filesChangedAfterExit_ignoresError(@TempDir Path etc) throws IOException {
         writeWal();
         List<Path> settings = List.of(Files.createFile(etc.resolve("etcd.env")));
-        Instant changed = FileChange.latest(settings).orElseThrow().time();
-        Instant later = changed.plusSeconds(60);
-        Instant earlier = changed.minusSeconds(60);
+        Instant changedAt = FileChange.latest(settings).orElseThrow().time();
+        Instant afterChange = changedAt.plusSeconds(60);
+        Instant beforeChange = changedAt.minusSeconds(60);
         String error = "bind: address already in use";
 
         assertFinding(
                 DiagnosisId.PORT_IN_USE,
                 "",
-                diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", later, error))));
+                diagnose(failedAt(afterChange), Map.of(), unit(settings, logLine("fatal", afterChange, error))));
         // The unit's state may be newer than the line, for example after systemctl reset-failed.
         assertFinding(
                 DiagnosisId.CHANGED_SINCE_EXIT,
                 ".*etcd.env changed",
-                diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", earlier, error))));
+                diagnose(failedAt(afterChange), Map.of(), unit(settings, logLine("fatal", beforeChange, error))));
         assertFinding(
                 DiagnosisId.CHANGED_SINCE_EXIT,
                 "",
-                diagnose(failedAt(earlier), Map.of(), unit(List.of(), "panic: page 17 already freed")));
+                diagnose(failedAt(beforeChange), Map.of(), unit(List.of(), "panic: page 17 already freed")));
     }
 
     @Test
     void diagnose_certificateReplaced_ignoresOlderError(@TempDir Path etc) throws IOException {
         Path certificate = Files.createFile(etc.resolve("peer.pem"));
-        Instant changed = FileChange.latest(List.of(certificate)).orElseThrow().time();
+        Instant changedAt =
+                FileChange.latest(List.of(certificate)).orElseThrow().time();
         Map<String, String> settings = Map.of("peer-cert-file", certificate.toString());
-        UnitState running =
+        UnitState runningUnit =
                 new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
-        EvidenceFixture otherDown = EvidenceFixture.down(3, running)
+        EvidenceFixture unhealthyPeer = EvidenceFixture.down(3, runningUnit)
                 .cluster(cluster -> cluster.reachable(1).readFails(3));
         String error = "certificate has expired or is not yet valid";
 
         assertFinding(
                 DiagnosisId.CERTIFICATE_EXPIRED,
                 "",
-                diagnose(otherDown, settings, unit(List.of(), logLine("warn", changed.plusSeconds(60), error))));
+                diagnose(unhealthyPeer, settings, unit(List.of(), logLine("warn", changedAt.plusSeconds(60), error))));
         assertEquals(
                 List.of(),
-                diagnose(otherDown, settings, unit(List.of(), logLine("warn", changed.minusSeconds(60), error)))
+                diagnose(unhealthyPeer, settings, unit(List.of(), logLine("warn", changedAt.minusSeconds(60), error)))
                         .findings());
     }
 
@@ -395,20 +396,20 @@ final class DiskReaderTest {
     @Test
     void read_walChangedOrLockedMidRead_reportsError() throws IOException {
         writeWal();
-        DiskReader changed = new DiskReader(LockTable.system(), () -> runMidRead(this::changeMode));
-        assertWalError("changed during the read", changed);
-        assertTrue(readWal(changed).wal().isPresent());
+        DiskReader changingReader = new DiskReader(LockTable.system(), () -> runMidRead(this::changeMode));
+        assertWalError("changed during the read", changingReader);
+        assertTrue(readWal(changingReader).wal().isPresent());
 
         clockReads = 0;
         Path table = Files.writeString(directory.resolve("locks"), "");
         long device = (Long) Files.getAttribute(segment, "unix:dev");
         String lockEntry = "1: POSIX  ADVISORY  WRITE 77 %02x:%02x:%s 0 EOF\n"
                 .formatted(device >> 8 & 0xfff, device & 0xff, Files.getAttribute(segment, "unix:ino"));
-        DiskReader locked =
+        DiskReader lockingReader =
                 new DiskReader(new LockTable(table), () -> runMidRead(() -> Files.writeString(table, lockEntry)));
-        assertWalError("another process may be using it", locked);
+        assertWalError("another process may be using it", lockingReader);
         Files.writeString(table, "");
-        assertTrue(readWal(locked).wal().isPresent());
+        assertTrue(readWal(lockingReader).wal().isPresent());
         // An unreadable lock table is treated like a lock.
         Files.delete(table);
         assertWalError("another process may be using it", new DiskReader(new LockTable(table), System::nanoTime));

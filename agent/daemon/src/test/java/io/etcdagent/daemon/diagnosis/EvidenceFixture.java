@@ -43,7 +43,7 @@ final class EvidenceFixture {
     private Optional<CertificateInfo> certificate = Optional.empty();
     private Optional<LastOperation> lastOperation = Optional.empty();
     private Map<MemberId, Mark> marks = Map.of();
-    private final Map<String, String> values = new HashMap<>(Map.of(
+    private final Map<String, String> settingValues = new HashMap<>(Map.of(
             "name",
             "m1",
             "data-dir",
@@ -124,7 +124,7 @@ final class EvidenceFixture {
     }
 
     EvidenceFixture setting(String name, String value) {
-        values.put(name, value);
+        settingValues.put(name, value);
         return this;
     }
 
@@ -140,17 +140,17 @@ final class EvidenceFixture {
         return this;
     }
 
-    EvidenceFixture mark(long term, long index) {
+    EvidenceFixture highWaterMark(long term, long index) {
         marks = Map.of(ClusterFixture.id(1), new Mark(term, index, "2026-11-27T02:00:00Z"));
         return this;
     }
 
-    EvidenceFixture logged(String... lines) {
+    EvidenceFixture withLog(String... lines) {
         currentLog = List.of(lines);
         return this;
     }
 
-    EvidenceFixture loggedBefore(String... lines) {
+    EvidenceFixture withPreviousLog(String... lines) {
         previousLog = List.of(lines);
         return this;
     }
@@ -159,7 +159,7 @@ final class EvidenceFixture {
         return new Evidence(
                 new NodeIdentity("host1", "1", "etcd.service", "systemd", ManualCommands.systemd("etcd.service")),
                 new HealthObservation(cluster.cluster(), unit, unitFailure, NOW),
-                Optional.of(configured()),
+                Optional.of(localMember()),
                 disk,
                 new EtcdLog(currentLog, previousLog),
                 Optional.empty(),
@@ -168,8 +168,8 @@ final class EvidenceFixture {
                 List.of());
     }
 
-    private LocalMember configured() {
-        EtcdSettings settings = EtcdSettings.of(values, "in /etc/default/etcd", Path.of("/var/lib/etcd-data"));
+    private LocalMember localMember() {
+        EtcdSettings settings = EtcdSettings.of(settingValues, "in /etc/default/etcd", Path.of("/var/lib/etcd-data"));
         return new LocalMember(
                 settings,
                 Optional.empty(),

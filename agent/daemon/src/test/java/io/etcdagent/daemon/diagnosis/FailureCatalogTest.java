@@ -55,11 +55,11 @@ final class FailureCatalogTest {
 
     @ParameterizedTest
     @MethodSource("samples")
-    void findMention_sampleLine_matchesExpectedFailure(LogSample sample) {
-        Optional<String> actualId = findMention(sample.line())
+    void findLogMatch_sampleLine_matchesExpectedFailure(LogSample sample) {
+        Optional<String> actualId = findFailureId(sample.line())
                 .or(() ->
                         Diagnosis.of(EvidenceFixture.crashLooping(3, 1)
-                                        .logged(sample.line())
+                                        .withLog(sample.line())
                                         .evidence())
                                 .findings()
                                 .stream()
@@ -70,13 +70,13 @@ final class FailureCatalogTest {
 
     @ParameterizedTest
     @MethodSource("nearMisses")
-    void findMention_nearMiss_returnsEmpty(String line) {
-        assertEquals(Optional.empty(), findMention(line));
+    void findLogMatch_nearMiss_returnsEmpty(String line) {
+        assertEquals(Optional.empty(), findFailureId(line));
     }
 
-    private static Optional<String> findMention(String line) {
-        return FailureCatalog.findMention(line)
-                .map(mention -> mention.failure().id().wireName());
+    private static Optional<String> findFailureId(String line) {
+        return FailureCatalog.findLogMatch(line)
+                .map(match -> match.failure().id().wireName());
     }
 
     @ParameterizedTest

@@ -173,7 +173,7 @@ final class FaultyCluster implements AutoCloseable {
     }
 
     /** Diagnoses the faulty member. */
-    DiagnosisReport diagnosis() {
+    DiagnosisReport diagnose() {
         return new Diagnostics(
                         identity,
                         faultyMember.unit(),

@@ -79,12 +79,12 @@ final class FaultyMember implements AutoCloseable {
         Map<String, String> variables = new TreeMap<>();
         for (String flag : command.subList(1, command.size())) {
             String[] parts = flag.substring("--".length()).split("=", 2);
-            variables.put(variable(parts[0]), parts.length == 1 ? "true" : parts[1]);
+            variables.put(toVariableName(parts[0]), parts.length == 1 ? "true" : parts[1]);
         }
         return variables;
     }
 
-    private static String variable(String flag) {
+    private static String toVariableName(String flag) {
         return "ETCD_" + flag.replace('-', '_').toUpperCase(Locale.ROOT);
     }
 
@@ -93,7 +93,7 @@ final class FaultyMember implements AutoCloseable {
     }
 
     String setting(String flag) {
-        String value = settings.get(variable(flag));
+        String value = settings.get(toVariableName(flag));
         if (value == null) {
             throw new IllegalStateException(member.name() + " has no " + flag);
         }
@@ -102,7 +102,7 @@ final class FaultyMember implements AutoCloseable {
 
     /** Changes a setting for the next start. */
     void set(String flag, String value) {
-        settings.put(variable(flag), value);
+        settings.put(toVariableName(flag), value);
     }
 
     /** Adds a command-line argument for the next start. */
@@ -166,11 +166,11 @@ final class FaultyMember implements AutoCloseable {
             Files.writeString(program(), script(), StandardCharsets.UTF_8);
             Files.setPosixFilePermissions(program(), PosixFilePermissions.fromString("rwxr-xr-x"));
             logOffset = Files.exists(logFile()) ? Files.size(logFile()) : 0;
-            ChildProcessUnit started = new ChildProcessUnit(program(), settings, stateDirectory(), logFile());
-            unit = started;
+            ChildProcessUnit newUnit = new ChildProcessUnit(program(), settings, stateDirectory(), logFile());
+            unit = newUnit;
             launcher.submit(() -> {
-                        started.start();
-                        return started;
+                        newUnit.start();
+                        return newUnit;
                     })
                     .get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         } catch (IOException e) {

@@ -24,7 +24,7 @@ class ConfigWarningsTest {
     private static final String UNIT = "etcd.service";
     private static final String FILE = "in /etc/default/etcd";
 
-    private static void assertOnly(boolean blocking, String expected, List<ConfigProblem> problems) {
+    private static void assertSingleProblem(boolean blocking, String expected, List<ConfigProblem> problems) {
         assertEquals(1, problems.size(), problems::toString);
         assertEquals(blocking, problems.get(0).blocking(), problems::toString);
         assertTrue(problems.get(0).describe().contains(expected), problems::toString);
@@ -44,7 +44,7 @@ class ConfigWarningsTest {
 
     @Test
     void checkMember_tlsWithoutCa_isBlocking() {
-        assertOnly(
+        assertSingleProblem(
                 true,
                 "Set ETCD_AGENT_CACERT",
                 checkMember("ETCD_ADVERTISE_CLIENT_URLS=" + ENDPOINT, "ETCD_LISTEN_CLIENT_URLS=" + ENDPOINT));
@@ -52,7 +52,7 @@ class ConfigWarningsTest {
 
     @Test
     void checkMember_noClientAddress_isBlocking() {
-        assertOnly(
+        assertSingleProblem(
                 true,
                 "etcd.service does not listen for clients (ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd)",
                 checkMember("ETCD_LISTEN_CLIENT_URLS=unix:///run/etcd.sock"));
@@ -69,7 +69,7 @@ class ConfigWarningsTest {
                 "http://localhost:2379 | node1=http://10.0.0.1:2380 | 0",
                 "http://localhost:2379 | node1=http://127.0.0.1:2380,node2=http://127.0.0.2:2380 | 0",
             })
-    void checkMember_unreachableAdvertisedUrl_warns(String advertised, String cluster, int problems) {
+    void checkMember_unreachableAdvertisedUrl_warns(String advertised, String cluster, int expectedCount) {
         List<ConfigProblem> actual = checkMember(
                 "ETCD_NAME=node1",
                 "ETCD_INITIAL_ADVERTISE_PEER_URLS=http://10.0.0.1:2380",
@@ -77,9 +77,9 @@ class ConfigWarningsTest {
                 "ETCD_ADVERTISE_CLIENT_URLS=" + advertised,
                 "ETCD_INITIAL_CLUSTER=" + cluster);
 
-        assertEquals(problems, actual.size(), actual.toString());
-        if (problems > 0) {
-            assertOnly(
+        assertEquals(expectedCount, actual.size(), actual.toString());
+        if (expectedCount > 0) {
+            assertSingleProblem(
                     false,
                     "etcd.service advertises only " + advertised
                             + " (ETCD_ADVERTISE_CLIENT_URLS in /etc/default/etcd), which other hosts cannot reach."
@@ -106,7 +106,7 @@ class ConfigWarningsTest {
         Map<String, String> runningSettings =
                 new HashMap<>(Map.of("name", "now", "data-dir", "/data", "initial-cluster", "x"));
 
-        assertOnly(
+        assertSingleProblem(
                 false,
                 "after its next start: name is 'now' and will be 'later', snapshot-count is unset and will be '5'. If that",
                 checkNextStart(
@@ -124,7 +124,7 @@ class ConfigWarningsTest {
     void checkNextStart_shellWrapper_warnsUntilEtcdRuns() {
         List<String> shell = List.of("/bin/sh", "-c", "etcd", "--name", "a");
 
-        assertOnly(
+        assertSingleProblem(
                 false,
                 "ExecStart of etcd.service runs /bin/sh, so the agent cannot see etcd's flags",
                 checkNextStart(shell, Map.of()));
@@ -166,16 +166,16 @@ class ConfigWarningsTest {
         CertificateFile certificate = certificate(from, to, true, true, "10.0.0.1");
         String line = "The certificate /pki/member.pem " + expected;
 
-        assertOnly(true, line, ConfigWarnings.checkEtcdCertificate(certificate, ENDPOINT, NOW));
-        assertOnly(true, line, ConfigWarnings.checkAgentCertificate(certificate, NOW));
-        assertOnly(true, line, ConfigWarnings.checkListenerCertificate(certificate, NOW));
+        assertSingleProblem(true, line, ConfigWarnings.checkEtcdCertificate(certificate, ENDPOINT, NOW));
+        assertSingleProblem(true, line, ConfigWarnings.checkAgentCertificate(certificate, NOW));
+        assertSingleProblem(true, line, ConfigWarnings.checkListenerCertificate(certificate, NOW));
     }
 
     @Test
     void checkCertificate_wrongHost_listsCoveredHosts() {
         CertificateFile otherHosts = valid(true, true, "10.0.0.2", "node1");
 
-        assertOnly(
+        assertSingleProblem(
                 true,
                 "is not valid for the agent's endpoint host 10.0.0.1 (valid for: 10.0.0.2, node1)",
                 ConfigWarnings.checkEtcdCertificate(otherHosts, ENDPOINT, NOW));
@@ -189,8 +189,9 @@ class ConfigWarningsTest {
         CertificateFile clientOnly = valid(false, true, "10.0.0.1");
 
         assertEquals(List.of(), ConfigWarnings.checkEtcdCertificate(serverOnly, ENDPOINT, NOW));
-        assertOnly(true, "set ETCD_AGENT_CERT", ConfigWarnings.checkAgentCertificate(serverOnly, NOW));
-        assertOnly(true, "set ETCD_AGENT_LISTEN_CERT", ConfigWarnings.checkListenerCertificate(clientOnly, NOW));
+        assertSingleProblem(true, "set ETCD_AGENT_CERT", ConfigWarnings.checkAgentCertificate(serverOnly, NOW));
+        assertSingleProblem(
+                true, "set ETCD_AGENT_LISTEN_CERT", ConfigWarnings.checkListenerCertificate(clientOnly, NOW));
     }
 
     private static CertificateInfo authority(String name, String from, String to) {
@@ -220,7 +221,7 @@ class ConfigWarningsTest {
 
     @Test
     void checkAuthorities_noValidCa_listsAll() {
-        assertOnly(
+        assertSingleProblem(
                 true,
                 "CN=old is valid from 2016-01-01T00:00:00Z to 2026-11-24T00:00:00Z; CN=next is valid from"
                         + " 2026-11-26T00:00:00Z",

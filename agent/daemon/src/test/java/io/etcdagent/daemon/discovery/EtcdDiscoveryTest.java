@@ -135,7 +135,7 @@ class EtcdDiscoveryTest {
                         .readNextStart(ETCD)
                         .configFile()
                         .orElseThrow()
-                        .misplaced());
+                        .misplacedKeys());
         assertEquals(Optional.empty(), member().serverCertificate());
     }
 

@@ -40,7 +40,7 @@ class LocalMemberTest {
         variables.addAll(List.of(assignments));
     }
 
-    private void certificate(String file, boolean clientAuthentication, String... hosts) {
+    private void addCertificate(String file, boolean clientAuthentication, String... hosts) {
         CertificateInfo info = new CertificateInfo(
                 "CN=node1",
                 false,
@@ -151,7 +151,7 @@ class LocalMemberTest {
                 "ETCDCTL_CACERT=/etc/ssl/etcd/ssl/ca.pem",
                 "ETCDCTL_CERT=/etc/ssl/etcd/ssl/admin-node1.pem",
                 "ETCDCTL_KEY=/etc/ssl/etcd/ssl/admin-node1-key.pem");
-        certificate("/etc/ssl/etcd/ssl/member-node1.pem", true, "localhost", "10.0.0.1", "127.0.0.1");
+        addCertificate("/etc/ssl/etcd/ssl/member-node1.pem", true, "localhost", "10.0.0.1", "127.0.0.1");
 
         LocalMember member = member();
 
@@ -180,7 +180,7 @@ class LocalMemberTest {
                 "ETCD_KEY_FILE=/pki/server-key.pem",
                 "ETCDCTL_CERT=/pki/admin.pem",
                 "ETCDCTL_KEY=/pki/admin-key.pem");
-        certificate("/pki/server.pem", false, "10.0.0.1");
+        addCertificate("/pki/server.pem", false, "10.0.0.1");
 
         assertEquals(
                 Optional.of(Path.of("/pki/admin.pem")), member().certificate().map(SourcedValue::value));
@@ -245,7 +245,7 @@ class LocalMemberTest {
                 "ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2379",
                 "ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.1:2379,https://etcd.example:2379",
                 "ETCD_CERT_FILE=/pki/server.pem");
-        certificate("/pki/server.pem", true, hosts.split(",", -1));
+        addCertificate("/pki/server.pem", true, hosts.split(",", -1));
 
         assertEquals(endpoint, endpoint());
     }

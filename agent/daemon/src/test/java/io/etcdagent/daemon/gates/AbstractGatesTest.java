@@ -94,10 +94,10 @@ abstract class AbstractGatesTest {
     }
 
     /** Overrides every gate and asserts which ones are overridden and which ones pass by themselves. */
-    void assertOverridden(Set<GateId> soft, ClusterFixture cluster, Set<GateId> passing) {
+    void assertOverridden(Set<GateId> softGates, ClusterFixture cluster, Set<GateId> passingGates) {
         List<GateView> results = check(cluster, Set.of(GateId.values()));
-        assertEquals(new TreeSet<>(soft), select(results, GateView::overridden));
-        assertEquals(new TreeSet<>(passing), select(results, gate -> gate.passed() && !gate.overridden()));
+        assertEquals(new TreeSet<>(softGates), select(results, GateView::overridden));
+        assertEquals(new TreeSet<>(passingGates), select(results, gate -> gate.passed() && !gate.overridden()));
     }
 
     void assertRootCauses(ClusterFixture cluster, GateId... expected) {

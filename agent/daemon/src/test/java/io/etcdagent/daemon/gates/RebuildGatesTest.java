@@ -36,7 +36,7 @@ class RebuildGatesTest {
     private ClusterFixture cluster =
             ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(5));
     private Optional<String> otherClusters = Optional.empty();
-    private List<Peer> peers = List.of(unresponsive(DEAD), unresponsive(DEAD));
+    private List<Peer> peers = List.of(unresponsivePeer(DEAD), unresponsivePeer(DEAD));
     private LocalState local = new LocalState(true, OptionalLong.of(41));
     private DataSource source = new DataSource("db", 41, 50, Set.of(), Optional.empty());
     private Lag lag = new Lag(OptionalLong.of(50), 50);
@@ -45,17 +45,17 @@ class RebuildGatesTest {
     private Confirmation confirmation = new Confirmation("1f", Optional.of("1f"), false);
 
     /** Whether members-lost is overridden. */
-    private boolean lossConfirmed = true;
+    private boolean overrideMembersLost = true;
 
-    private static Peer unresponsive(Liveness liveness) {
+    private static Peer unresponsivePeer(Liveness liveness) {
         return new Peer("peer", true, liveness, OptionalLong.empty(), OptionalLong.empty());
     }
 
-    private static Peer responding(long revision) {
+    private static Peer respondingPeer(long revision) {
         return new Peer("peer", true, ALIVE, OptionalLong.of(50), OptionalLong.of(revision));
     }
 
-    private List<GateView> failed(Set<GateId> overrides) {
+    private List<GateView> failedGates(Set<GateId> overrides) {
         RebuildContext context = new RebuildContext(
                 cluster.observation(),
                 otherClusters,
@@ -68,28 +68,28 @@ class RebuildGatesTest {
                 confirmation,
                 ClusterFixture.MANUAL_COMMANDS);
         Set<GateId> allOverrides = new HashSet<>(overrides);
-        if (lossConfirmed) {
+        if (overrideMembersLost) {
             allOverrides.add(GateId.MEMBERS_LOST);
         }
         return Gate.failed(Gate.check(RebuildGates.GATES, context, allOverrides));
     }
 
     private void assertPasses() {
-        assertEquals(List.of(), failed(Set.of()));
+        assertEquals(List.of(), failedGates(Set.of()));
     }
 
     private GateView assertHardFailure(GateId gate) {
-        List<GateView> failed = failed(Gate.overridable(RebuildGates.GATES));
-        assertEquals(gate.wireName(), Gate.joinNames(failed));
-        return failed.get(0);
+        List<GateView> failedGates = failedGates(Gate.overridable(RebuildGates.GATES));
+        assertEquals(gate.wireName(), Gate.joinNames(failedGates));
+        return failedGates.get(0);
     }
 
     private GateView assertSuggestsOverride(GateId gate) {
-        List<GateView> failed = failed(Set.of());
-        assertEquals(gate.wireName(), Gate.joinNames(failed));
-        assertEquals(RetryOption.override(gate), failed.get(0).retryWith());
-        assertEquals(List.of(), failed(Set.of(gate)));
-        return failed.get(0);
+        List<GateView> failedGates = failedGates(Set.of());
+        assertEquals(gate.wireName(), Gate.joinNames(failedGates));
+        assertEquals(RetryOption.override(gate), failedGates.get(0).retryWith());
+        assertEquals(List.of(), failedGates(Set.of(gate)));
+        return failedGates.get(0);
     }
 
     private void useFiveMembers(Peer survivor) {
@@ -99,13 +99,13 @@ class RebuildGatesTest {
                 .unreachable(3)
                 .unreachable(4)
                 .unreachable(5);
-        peers = List.of(survivor, unresponsive(DEAD), unresponsive(DEAD), unresponsive(DEAD));
+        peers = List.of(survivor, unresponsivePeer(DEAD), unresponsivePeer(DEAD), unresponsivePeer(DEAD));
     }
 
     @Test
     void check_survivorWithLatestData_passes() {
         assertPasses();
-        useFiveMembers(responding(41));
+        useFiveMembers(respondingPeer(41));
         assertPasses();
     }
 
@@ -119,10 +119,10 @@ class RebuildGatesTest {
     /** Covers voters that reject the agent's credentials or only accept connections. */
     @Test
     void noQuorum_unresponsiveButRunningQuorum_fails() {
-        peers = List.of(unresponsive(ALIVE), unresponsive(DEAD));
+        peers = List.of(unresponsivePeer(ALIVE), unresponsivePeer(DEAD));
         assertHardFailure(GateId.NO_QUORUM);
 
-        peers = List.of(unresponsive(ALIVE), unresponsive(ALIVE));
+        peers = List.of(unresponsivePeer(ALIVE), unresponsivePeer(ALIVE));
         local = new LocalState(false, OptionalLong.empty());
         assertHardFailure(GateId.NO_QUORUM);
 
@@ -133,8 +133,8 @@ class RebuildGatesTest {
     @Test
     void latestData_runningLearner_requiresOverride() {
         peers = List.of(
-                unresponsive(DEAD),
-                unresponsive(DEAD),
+                unresponsivePeer(DEAD),
+                unresponsivePeer(DEAD),
                 new Peer("l", false, ALIVE, OptionalLong.empty(), OptionalLong.empty()));
 
         assertSuggestsOverride(GateId.LATEST_DATA);
@@ -142,19 +142,19 @@ class RebuildGatesTest {
 
     @Test
     void membersLost_unreachableVoter_requiresOverride() {
-        lossConfirmed = false;
+        overrideMembersLost = false;
         local = new LocalState(false, OptionalLong.of(41));
-        peers = List.of(responding(41), unresponsive(DEAD));
+        peers = List.of(respondingPeer(41), unresponsivePeer(DEAD));
         assertPasses();
 
-        peers = List.of(responding(41), unresponsive(UNKNOWN));
+        peers = List.of(respondingPeer(41), unresponsivePeer(UNKNOWN));
 
         assertSuggestsOverride(GateId.MEMBERS_LOST);
     }
 
     @Test
     void membersLost_quorumOfPeersDown_requiresOverride() {
-        lossConfirmed = false;
+        overrideMembersLost = false;
         assertSuggestsOverride(GateId.MEMBERS_LOST);
 
         cluster = ClusterFixture.of(3).noMemberList();
@@ -163,17 +163,17 @@ class RebuildGatesTest {
 
     @Test
     void latestData_unresponsiveSurvivor_requiresOverride() {
-        useFiveMembers(unresponsive(ALIVE));
+        useFiveMembers(unresponsivePeer(ALIVE));
 
         assertSuggestsOverride(GateId.LATEST_DATA);
     }
 
     @Test
     void latestData_higherRevisionElsewhere_requiresOverride() {
-        useFiveMembers(responding(42));
+        useFiveMembers(respondingPeer(42));
         assertSuggestsOverride(GateId.LATEST_DATA);
 
-        useFiveMembers(responding(41));
+        useFiveMembers(respondingPeer(41));
         local = new LocalState(true, OptionalLong.of(42));
         assertSuggestsOverride(GateId.LATEST_DATA);
     }
@@ -227,7 +227,7 @@ class RebuildGatesTest {
     void dataSource_unreadable_suggestsBackup() {
         source = DataSource.unreadable("There is no usable data: /data does not exist.");
 
-        assertEquals(GateId.DATA_SOURCE.wireName(), Gate.joinNames(failed(Set.of())));
+        assertEquals(GateId.DATA_SOURCE.wireName(), Gate.joinNames(failedGates(Set.of())));
         assertTrue(assertHardFailure(GateId.DATA_SOURCE).next().toString().contains("--backup FILE"));
     }
 

@@ -36,8 +36,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final Duration STALE_AGE = Duration.ofSeconds(10);
     private static final DataState MOUNT_POINT = new DataState.Immovable("/data is a mount point", "adapt");
     private static final FailureCause UNKNOWN_CAUSE = new FailureCause.Unknown("The log shows no error.");
-    private static final FailureCause DISK_FULL =
-            new FailureCause.NotRepairedByRecovery("no-space", "The disk is full.");
+    private static final FailureCause DISK_FULL = new FailureCause.NotRecoverable("no-space", "The disk is full.");
 
     RecoverGatesTest() {
         super("unit-known cluster-reachable member-identified member-dead quorum-without-me"

@@ -33,7 +33,7 @@ class StartGatesTest extends AbstractGatesTest {
     }
 
     /** Returns a cluster led by m2 in which m1 has been restarted. */
-    private static ClusterFixture restarted() {
+    private static ClusterFixture restartedCluster() {
         return ClusterFixture.withLeader(3, 2);
     }
 
@@ -43,77 +43,92 @@ class StartGatesTest extends AbstractGatesTest {
 
     static Stream<GateCase> missingEvidenceCases() {
         return Stream.of(
-                failing(restarted().unit(Optional.empty()), "unit state unavailable", INACTIVE_GATES),
-                failing(restarted().unit(unit(ActiveState.ACTIVE)), "no invocation ID", "restarted"),
-                failing(restarted().noMemberList(), "no member list", UNREACHABLE_GATES),
-                failing(restarted().local(Optional.empty()), "local member ID unknown", "same-member"),
-                failing(restarted().notProbed(1), "local member not probed", UNREACHABLE_GATES),
-                failing(restarted().unreachable(1), "local member unreachable", UNREACHABLE_GATES),
-                failing(restarted().readFails(1), "linearizable read fails", "local-linearizable-read"),
-                failing(restarted().reportsLeader(2, MemberId.NONE), "no leader", "applied-caught-up"),
-                failing(restarted().committed(0), "leader reports commit index 0", "applied-caught-up"),
-                failing(restarted().alarmsUnavailable(), "alarms unavailable", "no-alarm"));
+                failing(restartedCluster().unit(Optional.empty()), "unit state unavailable", INACTIVE_GATES),
+                failing(restartedCluster().unit(unit(ActiveState.ACTIVE)), "no invocation ID", "restarted"),
+                failing(restartedCluster().noMemberList(), "no member list", UNREACHABLE_GATES),
+                failing(restartedCluster().local(Optional.empty()), "local member ID unknown", "same-member"),
+                failing(restartedCluster().notProbed(1), "local member not probed", UNREACHABLE_GATES),
+                failing(restartedCluster().unreachable(1), "local member unreachable", UNREACHABLE_GATES),
+                failing(restartedCluster().readFails(1), "linearizable read fails", "local-linearizable-read"),
+                failing(restartedCluster().reportsLeader(2, MemberId.NONE), "no leader", "applied-caught-up"),
+                failing(restartedCluster().committed(0), "leader reports commit index 0", "applied-caught-up"),
+                failing(restartedCluster().alarmsUnavailable(), "alarms unavailable", "no-alarm"));
     }
 
     static Stream<GateCase> table() {
         return Stream.concat(
                 missingEvidenceCases(),
                 Stream.of(
-                        passing(restarted(), "healthy"),
-                        passing(restarted().unreachable(3), "peer down"),
-                        failing(restarted().unit(unit(ActiveState.FAILED)), "unit failed", INACTIVE_GATES),
+                        passing(restartedCluster(), "healthy"),
+                        passing(restartedCluster().unreachable(3), "peer down"),
+                        failing(restartedCluster().unit(unit(ActiveState.FAILED)), "unit failed", INACTIVE_GATES),
                         failing(
-                                restarted().unit(unit(ActiveState.ACTIVE, "run-1")),
+                                restartedCluster().unit(unit(ActiveState.ACTIVE, "run-1")),
                                 "invocation ID unchanged",
                                 "restarted"),
-                        failing(restarted().local(Optional.of(id(9))), "different member started", "same-member"),
                         failing(
-                                restarted().reportsMemberId(1, id(3)),
+                                restartedCluster().local(Optional.of(id(9))),
+                                "different member started",
+                                "same-member"),
+                        failing(
+                                restartedCluster().reportsMemberId(1, id(3)),
                                 "endpoint reports a different member ID",
                                 "same-member"),
-                        failing(restarted().inCluster(1, OTHER_CLUSTER), "started in another cluster", "same-member"),
                         failing(
-                                restarted().servedBy(id(9), OTHER_CLUSTER),
+                                restartedCluster().inCluster(1, OTHER_CLUSTER),
+                                "started in another cluster",
+                                "same-member"),
+                        failing(
+                                restartedCluster().servedBy(id(9), OTHER_CLUSTER),
                                 "endpoint served by another cluster",
                                 UNREACHABLE_GATES),
-                        failing(restarted().learner(1), "listed as a learner", "local-linearizable-read"),
-                        failing(restarted().reportsLearner(1), "reports being a learner", "local-linearizable-read"),
-                        failing(restarted().unstarted(1, false), "not joined yet", UNREACHABLE_GATES),
-                        failing(restarted().applied(1, COMMIT_INDEX - 1), "one entry behind", "applied-caught-up"),
-                        passing(restarted().applied(1, COMMIT_INDEX + 1), "ahead of the leader's commit index"),
-                        failing(restarted().alarm(1, "CORRUPT"), "CORRUPT alarm", "no-alarm"),
-                        failing(restarted().alarm(1, "7"), "unrecognized alarm", "no-alarm"),
-                        passing(restarted().alarm(2, "NOSPACE"), "NOSPACE alarm"),
+                        failing(restartedCluster().learner(1), "listed as a learner", "local-linearizable-read"),
                         failing(
-                                restarted().alarm(2, "NOSPACE").alarm(1, "CORRUPT"),
+                                restartedCluster().reportsLearner(1),
+                                "reports being a learner",
+                                "local-linearizable-read"),
+                        failing(restartedCluster().unstarted(1, false), "not joined yet", UNREACHABLE_GATES),
+                        failing(
+                                restartedCluster().applied(1, COMMIT_INDEX - 1),
+                                "one entry behind",
+                                "applied-caught-up"),
+                        passing(restartedCluster().applied(1, COMMIT_INDEX + 1), "ahead of the leader's commit index"),
+                        failing(restartedCluster().alarm(1, "CORRUPT"), "CORRUPT alarm", "no-alarm"),
+                        failing(restartedCluster().alarm(1, "7"), "unrecognized alarm", "no-alarm"),
+                        passing(restartedCluster().alarm(2, "NOSPACE"), "NOSPACE alarm"),
+                        failing(
+                                restartedCluster().alarm(2, "NOSPACE").alarm(1, "CORRUPT"),
                                 "NOSPACE and CORRUPT alarms",
                                 "no-alarm"),
-                        failing(restarted().settle(Duration.ofMillis(1)), "settle time not elapsed", "settled")));
+                        failing(
+                                restartedCluster().settle(Duration.ofMillis(1)),
+                                "settle time not elapsed",
+                                "settled")));
     }
 
     private long nanos;
 
     private StartGates.StartExpectation expectation = StartGates.StartExpectation.NEW_VOTER;
 
-    private List<GateView> failed(ClusterFixture cluster) {
+    private List<GateView> failedGates(ClusterFixture cluster) {
         return Gate.failed(
                 gates(Optional.empty(), Duration.ZERO, Set.of(GateId.SETTLED)).check(cluster.observation()));
     }
 
     private void assertMismatch(GateId gate, ClusterFixture cluster) {
-        assertEquals(gate.wireName(), Gate.joinNames(failed(cluster)));
-        assertTrue(StartGates.isMismatch(failed(cluster)));
+        assertEquals(gate.wireName(), Gate.joinNames(failedGates(cluster)));
+        assertTrue(StartGates.isMismatch(failedGates(cluster)));
     }
 
     @Test
     void sameMembers_membershipChanged_isMismatch() {
         expectation = new StartGates.StartExpectation(Set.of(id(1), id(2), id(3)), 0, true);
 
-        assertEquals(List.of(), failed(ClusterFixture.of(3)));
+        assertEquals(List.of(), failedGates(ClusterFixture.of(3)));
         assertMismatch(GateId.SAME_MEMBERS, ClusterFixture.of(1));
         assertMismatch(GateId.SAME_MEMBERS, ClusterFixture.of(4));
         assertMismatch(GateId.SAME_MEMBERS, ClusterFixture.of(4).removed(3));
-        assertFalse(StartGates.isMismatch(failed(ClusterFixture.of(4).unreachable(1))));
+        assertFalse(StartGates.isMismatch(failedGates(ClusterFixture.of(4).unreachable(1))));
     }
 
     @Test
@@ -128,7 +143,7 @@ class StartGatesTest extends AbstractGatesTest {
     void dataNotBehind_rolledBackMember_isMismatch() {
         expectation = new StartGates.StartExpectation(Set.of(), ClusterFixture.COMMIT_INDEX, true);
 
-        assertEquals(List.of(), failed(ClusterFixture.of(3)));
+        assertEquals(List.of(), failedGates(ClusterFixture.of(3)));
         assertMismatch(GateId.DATA_NOT_BEHIND, ClusterFixture.of(3).rolledBack(1));
     }
 
@@ -136,11 +151,11 @@ class StartGatesTest extends AbstractGatesTest {
     void check_restartedLearner_usesAppliedIndex() {
         expectation = new StartGates.StartExpectation(Set.of(), 0, true);
 
-        assertEquals(List.of(), failed(ClusterFixture.withLeader(3, 2).reportsLearner(1)));
+        assertEquals(List.of(), failedGates(ClusterFixture.withLeader(3, 2).reportsLearner(1)));
         assertEquals(
                 "applied-caught-up",
-                Gate.joinNames(
-                        failed(ClusterFixture.withLeader(3, 2).reportsLearner(1).applied(1, 5))));
+                Gate.joinNames(failedGates(
+                        ClusterFixture.withLeader(3, 2).reportsLearner(1).applied(1, 5))));
     }
 
     private StartGates gates(Optional<String> stoppedInvocationId, Duration settle, Set<GateId> overrides) {
@@ -196,7 +211,7 @@ class StartGatesTest extends AbstractGatesTest {
     @Test
     void rootCauses_unitFailed_omitDependentGates() {
         ClusterFixture cluster =
-                restarted().unit(unit(ActiveState.FAILED)).unreachable(1).settle(Duration.ofSeconds(2));
+                restartedCluster().unit(unit(ActiveState.FAILED)).unreachable(1).settle(Duration.ofSeconds(2));
 
         assertRootCauses(cluster, GateId.UNIT_ACTIVE);
     }
@@ -204,22 +219,24 @@ class StartGatesTest extends AbstractGatesTest {
     @Test
     void settled_otherGateFails_restartsTimer() {
         StartGates gates = gates(Duration.ofSeconds(2));
-        assertEquals(List.of(GateId.SETTLED), failedAt(0, gates, restarted()));
-        assertEquals(List.of(GateId.SETTLED), failedAt(1999, gates, restarted()));
+        assertEquals(List.of(GateId.SETTLED), failedGatesAt(0, gates, restartedCluster()));
+        assertEquals(List.of(GateId.SETTLED), failedGatesAt(1999, gates, restartedCluster()));
         assertEquals(
                 List.of(GateId.LOCAL_LINEARIZABLE_READ, GateId.SETTLED),
-                failedAt(2000, gates, restarted().readFails(1)));
-        assertEquals(List.of(GateId.SETTLED), failedAt(2100, gates, restarted()));
-        assertEquals(List.of(GateId.SETTLED), failedAt(4099, gates, restarted()));
-        assertEquals(List.of(), failedAt(4100, gates, restarted()));
+                failedGatesAt(2000, gates, restartedCluster().readFails(1)));
+        assertEquals(List.of(GateId.SETTLED), failedGatesAt(2100, gates, restartedCluster()));
+        assertEquals(List.of(GateId.SETTLED), failedGatesAt(4099, gates, restartedCluster()));
+        assertEquals(List.of(), failedGatesAt(4100, gates, restartedCluster()));
     }
 
     @Test
     void settled_overriddenAlarm_keepsTimer() {
         StartGates gates = gates(Duration.ofSeconds(2), GateId.NO_ALARM);
-        assertEquals(List.of(GateId.SETTLED), failedAt(0, gates, restarted()));
-        assertEquals(List.of(GateId.SETTLED), failedAt(1000, gates, restarted().alarm(1, "CORRUPT")));
-        assertEquals(List.of(), failedAt(2000, gates, restarted()));
+        assertEquals(List.of(GateId.SETTLED), failedGatesAt(0, gates, restartedCluster()));
+        assertEquals(
+                List.of(GateId.SETTLED),
+                failedGatesAt(1000, gates, restartedCluster().alarm(1, "CORRUPT")));
+        assertEquals(List.of(), failedGatesAt(2000, gates, restartedCluster()));
     }
 
     /** In a busy cluster, waiting for the current commit index would never end. */
@@ -228,23 +245,27 @@ class StartGatesTest extends AbstractGatesTest {
         StartGates gates = gates(Duration.ZERO);
         assertEquals(
                 List.of(GateId.APPLIED_CAUGHT_UP),
-                failedAt(0, gates, restarted().applied(1, COMMIT_INDEX - 1)));
+                failedGatesAt(0, gates, restartedCluster().applied(1, COMMIT_INDEX - 1)));
         assertEquals(
                 List.of(),
-                failedAt(100, gates, restarted().committed(COMMIT_INDEX + 500).applied(1, COMMIT_INDEX)));
+                failedGatesAt(
+                        100,
+                        gates,
+                        restartedCluster().committed(COMMIT_INDEX + 500).applied(1, COMMIT_INDEX)));
     }
 
     @Test
     void appliedCaughtUp_ignoresCommitIndexBeforeStart() {
         StartGates gates = gates(Duration.ZERO);
-        ClusterFixture starting = restarted().committed(COMMIT_INDEX - 500).unit(unit(ActiveState.ACTIVATING, "run-2"));
-        assertEquals(List.of(GateId.UNIT_ACTIVE, GateId.APPLIED_CAUGHT_UP), failedAt(0, gates, starting));
+        ClusterFixture starting =
+                restartedCluster().committed(COMMIT_INDEX - 500).unit(unit(ActiveState.ACTIVATING, "run-2"));
+        assertEquals(List.of(GateId.UNIT_ACTIVE, GateId.APPLIED_CAUGHT_UP), failedGatesAt(0, gates, starting));
         assertEquals(
                 List.of(GateId.APPLIED_CAUGHT_UP),
-                failedAt(100, gates, restarted().applied(1, COMMIT_INDEX - 500)));
+                failedGatesAt(100, gates, restartedCluster().applied(1, COMMIT_INDEX - 500)));
     }
 
-    private List<GateId> failedAt(long millis, StartGates gates, ClusterFixture cluster) {
+    private List<GateId> failedGatesAt(long millis, StartGates gates, ClusterFixture cluster) {
         nanos = Duration.ofMillis(millis).toNanos();
         return Gate.failed(gates.check(cluster.observation())).stream()
                 .map(AbstractGatesTest::gateId)
@@ -253,7 +274,7 @@ class StartGatesTest extends AbstractGatesTest {
 
     @Test
     void nextSteps_nameLocalUnit() {
-        ClusterFixture cluster = restarted().unit(Optional.empty()).servedBy(id(9), OTHER_CLUSTER);
+        ClusterFixture cluster = restartedCluster().unit(Optional.empty()).servedBy(id(9), OTHER_CLUSTER);
         String status = "systemctl status etcd-main.service";
         String log = "journalctl -u etcd-main.service -n 50";
         assertMessages(cluster, GateId.UNIT_ACTIVE, "", status, log);

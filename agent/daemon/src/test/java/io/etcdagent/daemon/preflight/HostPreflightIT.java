@@ -80,7 +80,7 @@ final class HostPreflightIT {
     private String command = ETCD;
     private String unitProperties = "";
     private String otherUnitProperties = "";
-    private List<Path> sandboxed = List.of();
+    private List<Path> sandboxedDirectories = List.of();
     private @Nullable HostPreflight preflight;
 
     @BeforeAll
@@ -123,7 +123,7 @@ final class HostPreflightIT {
         variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", member.peerUrl().toString());
     }
 
-    private PreflightReport check(ClusterView current) throws IOException {
+    private PreflightReport check(ClusterView clusterView) throws IOException {
         Path environment = Files.writeString(
                 directory.resolve("etcd.env"),
                 variables.entrySet().stream().map(entry -> entry + "\n").collect(Collectors.joining()));
@@ -146,25 +146,25 @@ final class HostPreflightIT {
                     directory.resolve("join.env"),
                     directory,
                     Optional.empty(),
-                    sandboxed,
+                    sandboxedDirectories,
                     new SystemTime());
         }
-        return preflight.check(current);
+        return preflight.check(clusterView);
     }
 
-    private void assertFinds(Kind... expected) throws IOException {
-        assertFinds(view, expected);
+    private void assertFindings(Kind... expected) throws IOException {
+        assertFindings(view, expected);
     }
 
-    private void assertFinds(ClusterView current, Kind... expected) throws IOException {
-        List<PreflightFinding> findings = check(current).findings();
+    private void assertFindings(ClusterView clusterView, Kind... expected) throws IOException {
+        List<PreflightFinding> findings = check(clusterView).findings();
         assertEquals(
                 Set.of(expected),
                 findings.stream().map(PreflightFinding::kind).collect(Collectors.toSet()),
                 findings::toString);
     }
 
-    private void assertQuotes(String text) throws IOException {
+    private void assertMessageContains(String text) throws IOException {
         List<PreflightFinding> findings = check(view).findings();
         assertTrue(findings.stream().anyMatch(finding -> finding.message().contains(text)), findings::toString);
     }
@@ -191,10 +191,10 @@ final class HostPreflightIT {
             })
     void check_validSettings_passes(String execStart) throws IOException {
         command = execStart.formatted(ETCD);
-        assertFinds();
+        assertFindings();
 
         variables.put("ETCD_ELECTION_TIMEOUT", "1");
-        assertFinds(SETTINGS_REJECTED);
+        assertFindings(SETTINGS_REJECTED);
     }
 
     @ParameterizedTest
@@ -207,11 +207,11 @@ final class HostPreflightIT {
         "ETCD_LISTEN_CLIENT_URLS, https://127.0.0.1:2379, TLS",
         "ETCD_LISTEN_CLIENT_URLS, http://127.0.0.1, host:port"
     })
-    void check_invalidVariable_quotesEtcdError(String variable, String value, String quoted) throws IOException {
+    void check_invalidVariable_quotesEtcdError(String variable, String value, String expectedError) throws IOException {
         variables.put(variable, value);
 
-        assertFinds(SETTINGS_REJECTED);
-        assertQuotes(quoted);
+        assertFindings(SETTINGS_REJECTED);
+        assertMessageContains(expectedError);
     }
 
     @ParameterizedTest
@@ -221,11 +221,11 @@ final class HostPreflightIT {
         "--listen-peer-urls=http://127.0.0.1:1, ETCD_LISTEN_PEER_URLS",
         "--pre-vote true, not a valid flag"
     })
-    void check_invalidFlag_quotesEtcdError(String flags, String quoted) throws IOException {
+    void check_invalidFlag_quotesEtcdError(String flags, String expectedError) throws IOException {
         command = ETCD + " " + flags;
 
-        assertFinds(SETTINGS_REJECTED);
-        assertQuotes(quoted);
+        assertFindings(SETTINGS_REJECTED);
+        assertMessageContains(expectedError);
     }
 
     @Test
@@ -236,7 +236,7 @@ final class HostPreflightIT {
         variables.put("ETCD_LOGGER", "zap");
         command = ETCD + " --data-dir data -wal-dir=wal --log-outputs etcd.log";
 
-        assertFinds(NO_DATA);
+        assertFindings(NO_DATA);
         assertTrue(Files.isRegularFile(socket));
         assertEquals(
                 List.of(),
@@ -250,7 +250,7 @@ final class HostPreflightIT {
     void check_invalidBootstrapSettings_passes() throws IOException {
         variables.put("ETCD_INITIAL_CLUSTER", "other=not-a-url");
 
-        assertFinds();
+        assertFindings();
     }
 
     @ParameterizedTest
@@ -272,7 +272,7 @@ final class HostPreflightIT {
     void check_configFile_validatesCopy(String lines, @Nullable String expected) throws IOException {
         useConfigFile(lines);
 
-        assertFinds(
+        assertFindings(
                 expected == null
                         ? new Kind[0]
                         : new Kind[] {expected.equals("IGNORED") ? IGNORED_SETTINGS : SETTINGS_REJECTED});
@@ -285,34 +285,34 @@ final class HostPreflightIT {
         command += " --quota-backend-bytes=6442450944";
         variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
 
-        assertFinds(IGNORED_SETTINGS);
-        assertQuotes("--quota-backend-bytes");
-        assertQuotes("ETCD_FORCE_NEW_CLUSTER");
+        assertFindings(IGNORED_SETTINGS);
+        assertMessageContains("--quota-backend-bytes");
+        assertMessageContains("ETCD_FORCE_NEW_CLUSTER");
     }
 
     @Test
     void check_unknownVariable_isReportedUnlessExpanded() throws IOException {
         variables.put("ETCD_OPTS", "--max-wals 3");
         command = ETCD + " $ETCD_OPTS";
-        assertFinds();
+        assertFindings();
 
         variables.put("ETCD_QUOTA_BYTES", "5");
-        assertFinds(IGNORED_SETTINGS);
+        assertFindings(IGNORED_SETTINGS);
     }
 
     @Test
     void check_unstartableUnit_fails() throws IOException {
         unitProperties = "NeedDaemonReload=yes";
-        assertFinds(RELOAD_NEEDED);
+        assertFindings(RELOAD_NEEDED);
         otherUnitProperties = unitProperties;
-        assertFinds();
+        assertFindings();
         unitProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
-        assertFinds(SETTINGS_REJECTED);
+        assertFindings(SETTINGS_REJECTED);
         unitProperties = "LoadState=masked";
-        assertFinds(CHECK_FAILED);
+        assertFindings(CHECK_FAILED);
         unitProperties = "";
         command = "/no/such/etcd";
-        assertFinds(SETTINGS_REJECTED);
+        assertFindings(SETTINGS_REJECTED);
     }
 
     @Test
@@ -332,18 +332,18 @@ final class HostPreflightIT {
     void check_forceNewClusterFlag_isHarmful(String execStart) throws IOException {
         command = execStart.formatted(ETCD);
 
-        assertFinds(FORCE_NEW_CLUSTER);
+        assertFindings(FORCE_NEW_CLUSTER);
     }
 
     @Test
     void check_forceNewClusterVariableOrKey_isHarmful() throws IOException {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "false");
-        assertFinds();
+        assertFindings();
         variables.put("ETCD_FORCE_NEW_CLUSTER", "1");
-        assertFinds(FORCE_NEW_CLUSTER);
+        assertFindings(FORCE_NEW_CLUSTER);
         variables.remove("ETCD_FORCE_NEW_CLUSTER");
         useConfigFile("Force-New-Cluster: y");
-        assertFinds(FORCE_NEW_CLUSTER);
+        assertFindings(FORCE_NEW_CLUSTER);
     }
 
     @Test
@@ -353,13 +353,13 @@ final class HostPreflightIT {
                         directory.resolve("etcd"),
                         "touch " + marker + "\n# --force-new-cluster\nexec real --force-new-cluster=false")
                 .toString();
-        assertFinds(NOT_CHECKED);
+        assertFindings(NOT_CHECKED);
 
         Commands.writeScript(directory.resolve("etcd"), "export ETCD_FORCE_NEW_CLUSTER=\"true\"\nexec real");
-        assertFinds(NOT_CHECKED, FORCE_NEW_CLUSTER);
+        assertFindings(NOT_CHECKED, FORCE_NEW_CLUSTER);
 
         command = "/usr/bin/podman run etcd --force-new-cluster";
-        assertFinds(NOT_CHECKED, FORCE_NEW_CLUSTER);
+        assertFindings(NOT_CHECKED, FORCE_NEW_CLUSTER);
         assertFalse(Files.exists(marker));
     }
 
@@ -386,36 +386,36 @@ final class HostPreflightIT {
         variables.put("ETCD_DATA_DIR", directory.toString());
         variables.remove("ETCD_INITIAL_ADVERTISE_PEER_URLS");
 
-        assertFinds(ClusterFixture.of(3).version(2, "3.2.0").cluster(), NO_DATA, VERSION_SKEW);
+        assertFindings(ClusterFixture.of(3).version(2, "3.2.0").cluster(), NO_DATA, VERSION_SKEW);
     }
 
     @Test
     void check_noData_passesOnlyWhenJoining() throws IOException {
         variables.put("ETCD_DATA_DIR", directory.resolve("data").toString());
-        assertFinds(NO_DATA);
+        assertFindings(NO_DATA);
         Files.createDirectories(directory.resolve("data/member/wal"));
-        assertFinds(NO_DATA);
+        assertFindings(NO_DATA);
         // The member would vote with its old ID but without its log.
         variables.put("ETCD_INITIAL_CLUSTER_STATE", "existing");
-        assertFinds(NO_DATA);
+        assertFindings(NO_DATA);
 
         Member added = new Member(new MemberId(7), "", List.of(member.peerUrl()), List.of(), true);
-        assertFinds(clusterView(
+        assertFindings(clusterView(
                 new MemberList(view.members().orElseThrow().clusterId(), List.of(added)), new MemberId(member.id())));
 
         Files.writeString(directory.resolve("join.env"), "ETCD_INITIAL_CLUSTER_STATE=existing\n");
-        assertFinds();
+        assertFindings();
     }
 
     @Test
     void check_missingWalOrDatabase_reportsNoData() throws IOException {
         variables.put("ETCD_WAL_DIR", directory.resolve("wal").toString());
-        assertFinds(NO_DATA);
+        assertFindings(NO_DATA);
 
         variables.put(
                 "ETCD_WAL_DIR", member.dataDirectory().resolve("member/wal").toString());
         variables.put("ETCD_DATA_DIR", directory.toString());
-        assertFinds(NO_DATA);
+        assertFindings(NO_DATA);
     }
 
     @Test
@@ -425,26 +425,26 @@ final class HostPreflightIT {
                 "ETCD_DATA_DIR",
                 Files.createSymbolicLink(directory.resolve("link"), member.dataDirectory())
                         .toString());
-        assertFinds();
+        assertFindings();
 
         Path copy = directory.resolve("copy");
         Commands.run(
                 List.of("cp", "-r", "--sparse=always", member.dataDirectory().toString(), copy.toString()));
         variables.put("ETCD_DATA_DIR", copy.toString());
-        assertFinds(WRONG_DATA);
+        assertFindings(WRONG_DATA);
     }
 
     @Test
     void check_dataOfOtherClusterOrMember_isWrongData() throws IOException {
         MemberList members = view.members().orElseThrow();
-        assertFinds(
+        assertFindings(
                 clusterView(new MemberList(new ClusterId(1), members.members()), new MemberId(member.id())),
                 WRONG_DATA);
 
         Member local =
                 new Member(new MemberId(7), "other", List.of(URI.create("http://127.0.0.1:7")), List.of(), false);
         variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "http://127.0.0.1:7");
-        assertFinds(
+        assertFindings(
                 clusterView(
                         new MemberList(
                                 members.clusterId(), List.of(members.members().get(0), local)),
@@ -457,29 +457,29 @@ final class HostPreflightIT {
         Path link = directory.resolve("data");
         command = "/usr/bin/docker run etcd";
         variables.put("ETCD_DATA_DIR", link.toString());
-        assertFinds(NOT_CHECKED);
+        assertFindings(NOT_CHECKED);
 
         Files.createSymbolicLink(link, member.dataDirectory());
-        assertFinds(NOT_CHECKED);
+        assertFindings(NOT_CHECKED);
 
         Files.delete(link);
         preflight = null;
-        assertFinds(NOT_CHECKED, NO_DATA);
+        assertFindings(NOT_CHECKED, NO_DATA);
     }
 
     @Test
     void check_pathHiddenBySandbox_isNotReportedMissing() throws IOException {
-        sandboxed = List.of(Path.of("/hidden"), directory);
+        sandboxedDirectories = List.of(Path.of("/hidden"), directory);
         variables.put("ETCD_DATA_DIR", "/hidden/etcd");
         variables.put("ETCD_PEER_CERT_FILE", "/hidden/peer.pem");
-        assertFinds(NOT_CHECKED);
+        assertFindings(NOT_CHECKED);
 
         variables.put(
                 "ETCD_DATA_DIR",
                 Files.createDirectory(directory.resolve("visible"))
                         .resolve("data")
                         .toString());
-        assertFinds(NOT_CHECKED, NO_DATA);
+        assertFindings(NOT_CHECKED, NO_DATA);
     }
 
     @Test
@@ -497,7 +497,7 @@ final class HostPreflightIT {
         MemberList rebuilt =
                 new MemberList(new ClusterId(1), view.members().orElseThrow().members());
 
-        assertFinds(
+        assertFindings(
                 view.withOtherClusters(
                         List.of(new ClusterView.OtherCluster(URI.create("http://127.0.0.1:7"), rebuilt))),
                 WRONG_DATA);
@@ -516,14 +516,14 @@ final class HostPreflightIT {
         unitProperties = "MainPID=" + member.pid();
         variables.put(
                 "ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:" + member.peerUrl().getPort());
-        assertFinds();
+        assertFindings();
 
         variables.put("ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:7");
-        assertFinds(PEER_URL_MISMATCH);
+        assertFindings(PEER_URL_MISMATCH);
 
         unitProperties = "";
         variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "http://127.0.0.1:7");
-        assertFinds(PEER_URL_MISMATCH);
+        assertFindings(PEER_URL_MISMATCH);
     }
 
     @Test
@@ -537,7 +537,7 @@ final class HostPreflightIT {
         variables.put("ETCD_PEER_TRUSTED_CA_FILE", authority.ca().toString());
         variables.put("ETCD_PEER_CERT_FILE", "peer.pem");
         variables.put("ETCD_PEER_KEY_FILE", "peer-key.pem");
-        ClusterView unknown = MemberCache.loadView(directory, new SystemTime());
+        ClusterView emptyView = MemberCache.loadView(directory, new SystemTime());
 
         for (IssuedCertificate invalid : List.of(
                 authority.issueExpired("expired", LOOPBACK),
@@ -546,12 +546,12 @@ final class HostPreflightIT {
                 authority.issueForServers("server", LOOPBACK),
                 untrusted)) {
             install(valid);
-            assertFinds(unknown);
+            assertFindings(emptyView);
             install(invalid);
-            assertFinds(unknown, INVALID_CERTIFICATE);
+            assertFindings(emptyView, INVALID_CERTIFICATE);
         }
         install(new IssuedCertificate(valid.certificate(), untrusted.key()));
-        assertTrue(check(unknown).findings().stream().anyMatch(finding -> finding.kind() == INVALID_CERTIFICATE));
+        assertTrue(check(emptyView).findings().stream().anyMatch(finding -> finding.kind() == INVALID_CERTIFICATE));
     }
 
     @Test
@@ -561,10 +561,10 @@ final class HostPreflightIT {
         variables.put("ETCD_CERT_FILE", "peer.pem");
         variables.put("ETCD_KEY_FILE", "peer-key.pem");
         install(authority.issue("valid", LOOPBACK));
-        assertFinds();
+        assertFindings();
 
         install(authority.issueExpired("expired", LOOPBACK));
-        assertFinds(INVALID_CERTIFICATE);
+        assertFindings(INVALID_CERTIFICATE);
     }
 
     private void install(IssuedCertificate issued) throws IOException {

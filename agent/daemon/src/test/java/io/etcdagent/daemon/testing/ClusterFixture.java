@@ -110,7 +110,7 @@ public final class ClusterFixture {
     private long observedAt;
     private Optional<String> joinBlocker = Optional.empty();
     private DataState data = new DataState.Movable("/data to /data.removed", 10L << 30, 1L << 30, 9L << 30, 2L << 30);
-    private FailureCause cause = new FailureCause.RepairedByRecovery("rolled-back", "The disk was rolled back.");
+    private FailureCause cause = new FailureCause.Recoverable("rolled-back", "The disk was rolled back.");
 
     private ClusterFixture(int size, MemberId leader) {
         this.leader = leader;

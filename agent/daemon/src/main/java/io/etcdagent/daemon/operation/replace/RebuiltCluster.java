@@ -87,7 +87,7 @@ final class RebuiltCluster {
                                     "To discard this node's data",
                                     "etcd-agentctl recover --yes --override data-unusable --reason 'restored manually'")));
         }
-        return new FailureCause.RepairedByRecovery(
+        return new FailureCause.Recoverable(
                 DiagnosisId.CLUSTER_REBUILT.wireName(),
                 "The cluster was rebuilt as "
                         + cluster.members().orElseThrow().clusterId().hex()

@@ -88,7 +88,7 @@ final class RecoverGateCheck implements OperationGates {
     List<GateView> beforeJoining(OperationRequest request, ClusterView rebuilt, FailureCause cause) {
         HealthObservation local = observer.observe();
         if (local.unit().isPresent() && !local.unit().get().isDown()) {
-            return List.of(RecoverGates.failStillInOldCluster(
+            return List.of(RecoverGates.oldClusterStillRunning(
                     localEtcd.unit().manualCommands().unit()));
         }
         HealthObservation observation =
@@ -150,10 +150,10 @@ final class RecoverGateCheck implements OperationGates {
     private static FailureCause toFailureCause(FindingView finding) {
 
         return switch (finding.recovery()) {
-            case RECOMMENDED -> new FailureCause.RepairedByRecovery(finding.id(), finding.diagnosis());
+            case RECOMMENDED -> new FailureCause.Recoverable(finding.id(), finding.diagnosis());
             case OPERATOR_DECISION ->
                 new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), List.of(RecoverGates.SHOW_STEPS));
-            case NOT_RECOMMENDED -> new FailureCause.NotRepairedByRecovery(finding.id(), finding.diagnosis());
+            case NOT_RECOMMENDED -> new FailureCause.NotRecoverable(finding.id(), finding.diagnosis());
         };
     }
 }

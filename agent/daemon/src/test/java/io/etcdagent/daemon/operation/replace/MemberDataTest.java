@@ -41,10 +41,10 @@ class MemberDataTest {
 
         DataState.Movable movable = assertMovable(memberData().check(DEAD_ID, 400 * MIB));
 
-        assertEquals((400 + 100 + 256 + 400) * MIB, movable.required());
-        assertEquals((400 + 16) * MIB, movable.snapshotRequired());
-        assertTrue(movable.free() > 0);
-        assertTrue(movable.snapshotFree() > 0);
+        assertEquals((400 + 100 + 256 + 400) * MIB, movable.requiredBytes());
+        assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());
+        assertTrue(movable.freeBytes() > 0);
+        assertTrue(movable.snapshotFreeBytes() > 0);
         // The exact free space is not asserted, because other processes share the file system.
         assertTrue(dataDirectory().isOnSameDevice(directory));
     }
@@ -58,8 +58,8 @@ class MemberDataTest {
         DataState.Movable movable =
                 assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs, TIME).check(DEAD_ID, 400 * MIB));
 
-        assertEquals((400 + 100 + 256) * MIB, movable.required());
-        assertEquals((400 + 16) * MIB, movable.snapshotRequired());
+        assertEquals((400 + 100 + 256) * MIB, movable.requiredBytes());
+        assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());
     }
 
     @Test
