@@ -254,10 +254,9 @@ public final class OtherClusters implements AutoCloseable {
         }
         return Optional.of(new Conflict(
                 cause,
-                "Decide which cluster to discard. Its writes will be lost. Stop etcd on all of its hosts, then run on"
-                        + " each of them, one at a time: " + rejoinCommand(unit)
-                        + ". If a host has left this cluster permanently, remove it from"
-                        + " ETCD_INITIAL_CLUSTER, then run: systemctl restart etcd-agent"));
+                "If a host has left this cluster permanently, remove it from ETCD_INITIAL_CLUSTER and restart"
+                        + " etcd-agent. Otherwise, decide which cluster to discard. Its writes will be lost. Stop etcd on"
+                        + " all of its hosts, then run on each of them, one at a time: " + rejoinCommand(unit)));
     }
 
     /**

@@ -125,13 +125,13 @@ final class Diagnosis {
                 .orElse("");
     }
 
-    /** Returns the latest log line for each failure that the log mentions. */
+    /** Returns the latest matching log line for each failure. */
     private static Map<DiagnosisId, String> findFailureLogLines(InvocationLog invocation) {
         Map<DiagnosisId, String> loggedLines = new EnumMap<>(DiagnosisId.class);
         for (String line : invocation.linesSinceMembershipChange()) {
             FailureCatalog.findLogMatch(line)
-                    .ifPresent(mention -> loggedLines.put(
-                            mention.failure().id(), EtcdLog.truncate(line, mention.from(), mention.to())));
+                    .ifPresent(match ->
+                            loggedLines.put(match.failure().id(), EtcdLog.truncate(line, match.from(), match.to())));
         }
         return loggedLines;
     }
@@ -145,7 +145,7 @@ final class Diagnosis {
     /**
      * Renders a match for the report.
      *
-     * @param canStart whether a start may be suggested, which is the case unless the data was found to be unusable
+     * @param canStart whether a start may be suggested; false if the member's data is unusable
      */
     private static FindingView toView(Match match, boolean canStart, Evidence evidence) {
         Failure failure = match.failure();

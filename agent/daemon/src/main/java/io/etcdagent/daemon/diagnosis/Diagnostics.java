@@ -189,7 +189,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
         try {
             current.addAll(unit.invocationLog(MAX_LOG_LINES));
             UnitState state = observation.unit().orElse(null);
-            // An invocation that has exited has logged its own error.
+            // If the current invocation has already exited, its own log contains the error.
             if (state != null
                     && isRecentlyAutoRestarted(state, observation.observedAt())
                     && (state.mainPid() != 0 || current.isEmpty())) {
@@ -202,7 +202,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     }
 
     /**
-     * Returns whether systemd restarted etcd too recently for it to have failed again, and it was not stopped since.
+     * Returns whether systemd has recently auto-restarted etcd and the unit has not been stopped since.
      */
     private static boolean isRecentlyAutoRestarted(UnitState state, Instant now) {
         boolean isRecent = state.since().isPresent()

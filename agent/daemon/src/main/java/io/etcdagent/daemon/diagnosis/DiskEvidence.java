@@ -223,13 +223,13 @@ record DiskEvidence(
                                         + ") at " + mark.observedAt() + "."));
     }
 
-    /** Applies only to a WAL that etcd would accept, because a corrupt WAL does not show its real end. */
+    /** Applies only to a WAL that etcd would accept, because the last index of a corrupt WAL is unreliable. */
     private static boolean endsBefore(WalSummary summary, Mark mark) {
         return summary.startable()
                 && new Mark(summary.lastTermAtStart(), summary.lastIndexAtStart(), "").isMissingEntriesOf(mark);
     }
 
-    /** Describes the end and the owner of the WAL, and compares its commit index with that of the most advanced peer. */
+    /** Describes the WAL's last index and owner, and compares its commit index with the highest among the peers. */
     static Optional<String> describeWal(Evidence evidence) {
         WalSummary summary = evidence.disk().flatMap(DiskEvidence::wal).orElse(null);
         if (summary == null) {

@@ -106,7 +106,7 @@ public final class DiskReader {
                 checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty());
     }
 
-    /** Returns the paths that change when the member's data is replaced, repaired or given a new owner. */
+    /** Returns the paths that change when the member's data is replaced or repaired, or its owner changes. */
     static List<Path> dataFiles(LocalMember member) {
         Path directory = member.settings().dataDirectory().value();
         return List.of(
@@ -177,7 +177,7 @@ public final class DiskReader {
     }
 
     /**
-     * Returns attributes that change when a file is written, replaced or given a new owner. The ctime cannot be forged.
+     * Returns attributes that change when a file is written or replaced, or its owner changes.
      */
     private static Map<Path, Map<String, Object>> fingerprints(MemberFiles memberFiles) throws IOException {
         Map<Path, Map<String, Object>> fingerprints = new HashMap<>();

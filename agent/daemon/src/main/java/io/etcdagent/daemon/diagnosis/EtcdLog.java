@@ -44,8 +44,8 @@ public record EtcdLog(List<String> current, List<String> previous) {
     }
 
     /**
-     * Returns the invocation that explains the failure. That is the previous one only while the current one may still
-     * fail in the same way, because it has neither exited nor reached a later stage.
+     * Returns the invocation that explains the failure. The previous invocation is used only if the current one has
+     * neither exited nor reached a later stage, and so may still fail in the same way.
      */
     InvocationLog relevantInvocation() {
         InvocationLog currentInvocation = InvocationLog.fromLatest(current);

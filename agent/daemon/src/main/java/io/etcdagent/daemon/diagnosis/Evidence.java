@@ -80,7 +80,7 @@ record Evidence(
             return new ConditionResult(Status.UNKNOWN, message);
         }
 
-        /** Returns MET if there is a message, and UNKNOWN otherwise, because the absence of a proof shows nothing. */
+        /** Returns MET if there is a message. Otherwise returns UNKNOWN, because missing evidence disproves nothing. */
         static ConditionResult metIfPresent(Optional<String> message) {
             return message.map(ConditionResult::met).orElseGet(() -> unknown("No evidence was found."));
         }
@@ -148,7 +148,7 @@ record Evidence(
         return members().stream().filter(this::isLocal).findFirst();
     }
 
-    /** Returns the local member's name and ID as far as they are available. */
+    /** Returns the local member's name and ID, or whichever of them is available. */
     String localLabel() {
         return localId()
                 .map(cluster()::label)
@@ -170,7 +170,7 @@ record Evidence(
                 .replace("{settings}", node.manualCommands().settings());
     }
 
-    /** The default precondition: log lines do not count while the member is healthy. */
+    /** The default precondition. Log lines are ignored while the member is healthy. */
     ConditionResult notServing() {
         if (isUnitInactive()) {
             return ConditionResult.met(describeUnit());
@@ -214,7 +214,7 @@ record Evidence(
         return localMember().isEmpty() && !result.isMet() ? notServing() : result;
     }
 
-    /** The precondition for ID mismatches, which cannot concern a member that responded with the expected IDs. */
+    /** The precondition for ID mismatches, which cannot apply to a member that responded with the expected IDs. */
     ConditionResult anyMemberUnidentified() {
         ConditionResult result = anyMember(
                 member -> isDead(member) || cluster().statusByMember().containsKey(member)
@@ -373,7 +373,7 @@ record Evidence(
                                 + info.notAfter() + "; the current time is " + now + ".")));
     }
 
-    /** Returns whether the unit's state is known and is anything but active. */
+    /** Returns whether the unit is known not to be active. */
     boolean isUnitInactive() {
         return observation.unit().map(state -> !state.isActive()).orElse(false);
     }

@@ -15,13 +15,13 @@ import org.jspecify.annotations.Nullable;
  *
  * @param logPatterns alternative patterns for etcd's log; empty if the failure is not logged
  * @param preconditions the conditions that confirm a matching line, which may be old
- * @param proof the conditions that prove the failure without a log line; empty if only the log shows it
+ * @param proof the conditions that prove the failure without a log line; empty if a log line is required
  * @param exclusions alternative conditions under which a more specific failure is reported instead
- * @param description what is wrong
+ * @param description a one-sentence summary of the failure
  * @param explanation background that links the evidence to the description
- * @param advice the next steps. If a recovery is recommended, the steps that precede it
+ * @param advice the next steps, which precede those of a recommended recovery
  * @param suggestStart whether to suggest a start as the last step, provided that the data is usable
- * @param warning what not to do
+ * @param warning the actions that the operator must avoid
  * @param recovery whether replacing the member fixes the failure, provided that all conditions are met
  */
 record Failure(
@@ -75,7 +75,7 @@ record Failure(
         List<String> steps(Evidence evidence);
     }
 
-    /** Builds a catalog entry. {@link #warning} completes it. */
+    /** Builds a catalog entry. */
     static final class Builder {
         private final DiagnosisId id;
         private final Severity severity;
@@ -150,7 +150,7 @@ record Failure(
             return this;
         }
 
-        Failure warning(String text, RecoveryAdvice recovery) {
+        Failure build(String warning, RecoveryAdvice recovery) {
             return new Failure(
                     id,
                     severity,
@@ -163,7 +163,7 @@ record Failure(
                     explanation,
                     advice,
                     suggestStart,
-                    text,
+                    warning,
                     recovery);
         }
     }

@@ -62,21 +62,20 @@ final class FailureCatalog {
                     .explain("The member stays down until an operator starts it.")
                     .nextStep("Finish the maintenance.")
                     .suggestStart()
-                    .warning(
-                            "Do not start {unit} with systemctl: the disruption record would remain.", NOT_RECOMMENDED),
+                    .build("Do not start {unit} with systemctl: the disruption record would remain.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
                     .nextStep("Find out why it was masked, then run: systemctl unmask {unit}")
                     .suggestStart()
-                    .warning("Do not unmask the unit while its data is under maintenance.", NOT_RECOMMENDED),
+                    .build("Do not unmask the unit while its data is under maintenance.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
                     .describe("systemd cannot find or load {unit}.")
                     .nextStep("Check the unit: systemctl status {unit}")
                     .nextStep(
                             "If etcd runs in another unit, set ETCD_AGENT_UNIT in /etc/default/etcd-agent and restart etcd-agent.")
-                    .warning("Do not start etcd outside its unit.", NOT_RECOMMENDED),
+                    .build("Do not start etcd outside its unit.", NOT_RECOMMENDED),
             // Precedes the failures whose advice is to start etcd, because this member must not be started.
             failure(DiagnosisId.WIPED, FATAL)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
@@ -90,7 +89,7 @@ final class FailureCatalog {
                             "The data directory was emptied, its volume is not mounted, or the settings point to another path.")
                     .nextStep(
                             "If the volume is not mounted, mount it and diagnose again. To check: findmnt --target {data}")
-                    .warning(
+                    .build(
                             "Do not start etcd: without its data, it could bootstrap an empty cluster or vote twice.",
                             RECOMMENDED),
             failure(DiagnosisId.UNIT_SETUP_FAILED, FATAL)
@@ -99,7 +98,7 @@ final class FailureCatalog {
                     .nextStep("Correct the setting, or create the missing path, user or group: systemctl cat {unit}")
                     .nextStep("Reload the unit: systemctl daemon-reload")
                     .suggestStart()
-                    .warning(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.KILLED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
@@ -107,7 +106,7 @@ final class FailureCatalog {
                     .explain("SIGKILL is sent by another process or by the kernel's OOM killer.")
                     .nextStep("Find the cause: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .suggestStart()
-                    .warning("Do not modify {data}: killing etcd does not corrupt its data.", NOT_RECOMMENDED),
+                    .build("Do not modify {data}: killing etcd does not corrupt its data.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))
@@ -116,7 +115,7 @@ final class FailureCatalog {
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
                     .nextStep("If other members are down too, run on their hosts: etcd-agentctl diagnose")
                     .suggestStart()
-                    .warning("Do not wipe any data because of this.", NOT_RECOMMENDED),
+                    .build("Do not wipe any data because of this.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_LIMIT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("start-limit-hit"))
@@ -124,21 +123,21 @@ final class FailureCatalog {
                     .explain("This is a consequence of repeated exits.")
                     .nextStep("Find and fix the cause of the exits: {log}")
                     .suggestStart()
-                    .warning("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
+                    .build("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
                     .describe("{member} is down because {unit} was stopped externally or was never started.")
                     .nextStep("Find out who stopped it: {status}")
                     .suggestStart()
-                    .warning("Do not replace a member that only needs to be started.", NOT_RECOMMENDED),
+                    .build("Do not replace a member that only needs to be started.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .describe("{member} is down and has not been started since its settings or files changed.")
                     .nextStep("See why it exited before the change: {log}")
                     .suggestStart()
-                    .warning(
+                    .build(
                             "Do not replace the member based on errors that were logged before the change.",
                             NOT_RECOMMENDED),
 
@@ -150,7 +149,7 @@ final class FailureCatalog {
                     .explain(
                             "Restoring a snapshot on one host creates a separate cluster. Writes to that cluster exist only in the local data.")
                     .nextStep(NextSteps::replaceStrayMember)
-                    .warning(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
+                    .build(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
             failure(DiagnosisId.DATA_DIR_NOT_SET, FATAL)
                     .kind(EXIT)
                     .provenBy(Evidence::notServing, ExitEvidence::needsDataDirectorySetting)
@@ -158,7 +157,7 @@ final class FailureCatalog {
                     .nextStep(
                             "Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
+                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_DIR_MISSING, FATAL)
                     .kind(EXIT)
                     .provenBy(Evidence::notServing, ExitEvidence::cannotCreateDataDirectory)
@@ -167,7 +166,7 @@ final class FailureCatalog {
                     .nextStep(
                             "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
+                    .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.ROLLED_BACK, FATAL)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
                     .preconditions(Evidence::notServing, DiskEvidence::dataPresent, not(Evidence::peersExpectAnotherId))
@@ -180,14 +179,14 @@ final class FailureCatalog {
                             "The usual causes are a restored disk snapshot or backup, or a WAL that was truncated or not synced.")
                     .nextStep("If the host or its disk was restored, do not restore another member in the same way.")
                     .nextStep(ACCEPT_RESTORE)
-                    .warning(DO_NOT_FORCE, RECOMMENDED),
+                    .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
                     .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
                     .preconditions(Evidence::notServing, DiskEvidence::dataPresent)
                     .provenBy(Evidence::notServing, DiskEvidence::walInconsistent)
                     .describe("The WAL of {member} is inconsistent: entries that it records as committed are missing.")
                     .explain("etcd checks this at startup. The cause is a lost or truncated file.")
-                    .warning(DO_NOT_FORCE, RECOMMENDED),
+                    .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_CORRUPT, FATAL)
                     .logPatterns("\\b(?:wal|walpb): crc mismatch")
                     .logPatterns("failed to read WAL, cannot be repaired")
@@ -203,7 +202,7 @@ final class FailureCatalog {
                     .explain("etcd can repair only a torn write at the end of the WAL.")
                     .nextStep(CHECK_DISK)
                     .nextStep("Inspect the WAL: etcd-agentctl wal summary --dir {data}")
-                    .warning(DO_NOT_WIPE, RECOMMENDED),
+                    .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.WAL_MISSING, FATAL)
                     .logPatterns(
                             "(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
@@ -212,7 +211,7 @@ final class FailureCatalog {
                     .describe("A WAL segment of {member} is missing.")
                     .explain("No segment continues from the latest snapshot.")
                     .nextStep("If the WAL files were deleted or moved, check whether they can be restored.")
-                    .warning(DO_NOT_WIPE, RECOMMENDED),
+                    .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.DATABASE_BEHIND_SNAPSHOT, FATAL)
                     .logPatterns("failed to recover v3 backend from snapshot")
                     .logPatterns("failed to find database snapshot file")
@@ -223,7 +222,7 @@ final class FailureCatalog {
                     .describe("The database file of {member} is missing or older than its latest snapshot.")
                     .explain("The usual causes are a power failure or a file that was removed or restored.")
                     .nextStep("Check its revision: etcd-agentctl db meta --file {database}")
-                    .warning("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
+                    .build("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
                     .logPatterns("open [^\"]*/member/[^\"]*: permission denied")
                     .logPatterns("cannot access (?:data|member) directory")
@@ -241,7 +240,7 @@ final class FailureCatalog {
                             "Compare the owner with the unit's user: ls -lnR {data} | head -30; systemctl show -p User {unit}")
                     .nextStep("Change the owner to etcd's user with chown -R.")
                     .suggestStart()
-                    .warning(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
+                    .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FULL, FATAL)
                     .logPatterns("no space left on device", "disk quota exceeded")
                     .preconditions(DiskEvidence::diskFull)
@@ -249,14 +248,14 @@ final class FailureCatalog {
                     .describe("The file system of {data} is full.")
                     .nextStep("Free space by deleting files that do not belong to etcd. To check: df -h {data}")
                     .suggestStart()
-                    .warning("Do not delete files under {data}.", NOT_RECOMMENDED),
+                    .build("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logPatterns("input/output error", "read-only file system", "structure needs cleaning")
                     .unless(ExitEvidence::cannotCreateDataDirectory)
                     .describe("The disk that holds {data} is failing.")
                     .nextStep(CHECK_DISK)
                     .nextStep("Repair or replace the disk, then run: etcd-agentctl diagnose")
-                    .warning("Do not recover onto a failing disk.", OPERATOR_DECISION),
+                    .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
                     .logPatterns("db file is flocked by another process, or taking too long")
                     .logPatterns("another etcd process is using \".*\" and holds the file lock")
@@ -265,7 +264,7 @@ final class FailureCatalog {
                             "Another process, such as a second etcd or a tool, has locked the database file of {member}.")
                     .explain("etcd waits for the lock indefinitely.")
                     .nextStep("Find the process and stop it: fuser -v {database}")
-                    .warning(
+                    .build(
                             "Do not move or delete the file: the lock is released when the process exits.",
                             NOT_RECOMMENDED),
             failure(DiagnosisId.DATABASE_CORRUPT, FATAL)
@@ -280,7 +279,7 @@ final class FailureCatalog {
                     .describe("The database file of {member} is corrupt.")
                     .nextStep(CHECK_DISK)
                     .nextStep("Inspect the file: etcd-agentctl db check --file {database}")
-                    .warning("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
+                    .build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
             failure(DiagnosisId.CORRUPT_AT_START, FATAL)
                     .logPatterns("checkInitialHashKV failed", "found data inconsistency with peers")
                     .describe(
@@ -288,7 +287,7 @@ final class FailureCatalog {
                     .explain("etcd compares hashes at startup (--experimental-initial-corrupt-check).")
                     .nextStep("Compare the other members, using the same --rev for all: {etcdctl} endpoint hashkv")
                     .nextStep("If they agree: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
-                    .warning("Do not disable the check to start etcd.", OPERATOR_DECISION),
+                    .build("Do not disable the check to start etcd.", OPERATOR_DECISION),
 
             // Binary, settings and addresses
             failure(DiagnosisId.PORT_IN_USE, FATAL)
@@ -297,20 +296,20 @@ final class FailureCatalog {
                     .nextStep("Find the process: ss -ltnp")
                     .nextStep("Stop that process, or change etcd's listen URLs: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.ADDRESS_NOT_AVAILABLE, FATAL)
                     .logPatterns("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
                     .describe("{member} is configured to listen on an address that this host does not have.")
                     .nextStep("List the host's addresses: ip -br address")
                     .nextStep("Correct etcd's listen URLs: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)
                     .logPatterns("PEM inputs may have been switched")
                     .describe("The certificate and key files of {member} are swapped.")
                     .nextStep("Swap --cert-file and --key-file: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
                     .kind(EXIT)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
@@ -319,7 +318,7 @@ final class FailureCatalog {
                             "In a config file, the keys are cert-file and key-file under both client-transport-security and peer-transport-security. etcd ignores other names.")
                     .nextStep("Set the certificate and the key: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
                     .logPatterns(
                             "(?:create wal error|failed to create WAL|temporary WAL directory).*: device or resource"
@@ -329,7 +328,7 @@ final class FailureCatalog {
                             "etcd creates the directory under a temporary name and renames it, which fails for a mount point.")
                     .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume: {settings}")
                     .suggestStart()
-                    .warning("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
+                    .build("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
             failure(DiagnosisId.TLS_FILES, FATAL)
                     .logPatterns(
                             "open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission"
@@ -340,31 +339,31 @@ final class FailureCatalog {
                     .describe("A certificate or key file of etcd is missing or unreadable, or the key does not match.")
                     .nextStep("Check the configured files, and make them readable by etcd's user: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logPatterns("couldn't find local name \\\\?\"[^\"]*\\\\?\" in the initial cluster configuration")
                     .describe("ETCD_NAME does not appear in ETCD_INITIAL_CLUSTER.")
                     .nextStep("List the member names: etcd-agentctl members")
                     .nextStep("Correct the settings: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
+                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logPatterns("--initial-cluster has .* but missing from --initial-advertise-peer-urls")
                     .logPatterns("--initial-advertise-peer-urls has .* but missing from --initial-cluster")
                     .logPatterns("failed to resolve .* to match --initial-cluster")
                     .describe(
                             "ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
-                    .nextStep("List the peer URLs, on another node: etcdctl member list")
+                    .nextStep("On another node, list the peer URLs: etcdctl member list")
                     .nextStep("Correct the settings: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
+                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("A host name in the peer URLs of {member} does not resolve.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
                     .nextStep("Test the name: getent hosts NAME")
                     .nextStep("Correct DNS, /etc/hosts or the URL: {settings}")
-                    .warning(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.V2_LEFTOVERS, FATAL)
                     .logPatterns("detected disallowed v2 WAL")
                     .logPatterns("detected disallowed custom content in v2store")
@@ -375,7 +374,7 @@ final class FailureCatalog {
                             "If a rolling restart is upgrading the cluster, abort it first: etcd-agentctl rollout abort")
                     .nextStep("Reinstall the previous etcd version on this host, which can use the existing data.")
                     .suggestStart()
-                    .warning(
+                    .build(
                             "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide).",
                             NOT_RECOMMENDED),
             failure(DiagnosisId.VERSION_TOO_OLD, FATAL)
@@ -387,7 +386,7 @@ final class FailureCatalog {
                     .nextStep("Compare the versions: etcd --version; etcd-agentctl members")
                     .nextStep("Install the version that the other members run.")
                     .suggestStart()
-                    .warning("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
+                    .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
 
             // Membership
             failure(DiagnosisId.REMOVAL_APPLIED_TWICE, FATAL)
@@ -396,7 +395,7 @@ final class FailureCatalog {
                     .explain("This is a bug in etcd 3.3 and 3.5.0 (etcd-io/etcd#13119). The data is intact.")
                     .nextStep("Install a newer patch version, which can use the existing data.")
                     .suggestStart()
-                    .warning("Do not replace the member before you have tried the upgrade.", OPERATOR_DECISION),
+                    .build("Do not replace the member before you have tried the upgrade.", OPERATOR_DECISION),
             failure(DiagnosisId.REMOVED, FATAL)
                     .logPatterns("the member has been permanently removed from the cluster")
                     .logPatterns("data-dir used by this member must be removed")
@@ -404,7 +403,7 @@ final class FailureCatalog {
                     .describe("{member} was removed from the cluster and cannot rejoin with the same ID.")
                     .explain("A removed member exits with status 0, and systemd may keep restarting it.")
                     .nextStep("If the removal was intended: systemctl disable --now {unit}")
-                    .warning("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
+                    .build("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
             failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
                     .logPatterns("error validating peerURLs .*member count is unequal")
                     .describe("ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
@@ -412,7 +411,7 @@ final class FailureCatalog {
                     .nextStep("Compare them: etcd-agentctl members; {settings}")
                     .nextStep(
                             "List every member in the setting, or remove an obsolete member: {etcdctl} member remove ID")
-                    .warning(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
+                    .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
                     .logPatterns("PeerURLs: no match found for existing member")
                     .logPatterns("unmatched member while checking PeerURLs")
@@ -421,7 +420,7 @@ final class FailureCatalog {
                     .explain("A joining member resolves the host names and compares every URL.")
                     .nextStep("Compare them: {settings}; {etcdctl} member list")
                     .nextStep("Correct the settings, or update the member: {etcdctl} member update ID --peer-urls=URL")
-                    .warning(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
+                    .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
                     .logPatterns("cannot fetch cluster info from peer urls")
                     .logPatterns("could not retrieve cluster information from the given (?i:urls)")
@@ -430,25 +429,25 @@ final class FailureCatalog {
                     .nextStep("Check the firewall, and run on the other hosts: etcd-agentctl health")
                     .nextStep("Test the connection from this host: curl -k https://PEER:2380/members")
                     .nextStep("Read etcd's log: {log}")
-                    .warning("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
+                    .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
                     .unless(DiskEvidence::dataFromOtherCluster)
                     .describe("Two clusters are accepting writes, and their data is diverging.")
                     .nextStep(ClusterEvidence::splitRemedy)
-                    .warning("Do not restart members until only one cluster is left.", OPERATOR_DECISION),
+                    .build("Do not restart members until only one cluster is left.", OPERATOR_DECISION),
             failure(DiagnosisId.LOST_WRITES, BLOCKING)
                     .provenBy(ClusterEvidence::lostWrites)
                     .describe("The cluster has lost acknowledged writes.")
                     .nextStep(ACCEPT_RESTORE)
-                    .warning(
+                    .build(
                             "Do not wipe a member that is down: it may have the last copy of those writes.",
                             OPERATOR_DECISION),
             failure(DiagnosisId.CA_NOT_RELOADED, BLOCKING)
                     .provenBy(ClusterEvidence::staleCa)
                     .describe("The running etcd trusts a different CA than the one on disk.")
                     .nextStep(ClusterEvidence::staleCaRemedy)
-                    .warning("Do not restart only one member: the others would reject it.", NOT_RECOMMENDED),
+                    .build("Do not restart only one member: the others would reject it.", NOT_RECOMMENDED),
             failure(DiagnosisId.CLUSTER_ID_MISMATCH, BLOCKING)
                     .logPatterns("request cluster ID mismatch")
                     .logPatterns("request sent was ignored .*cluster ID mismatch")
@@ -459,7 +458,7 @@ final class FailureCatalog {
                     .explain(
                             "The cluster ID is derived from the initial members and the token. It differs if the data is from another cluster or the member was started with ETCD_INITIAL_CLUSTER_STATE=new.")
                     .nextStep(NextSteps::findOtherCluster)
-                    .warning(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
+                    .build(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
             failure(DiagnosisId.MEMBER_ID_MISMATCH, BLOCKING)
                     .kind(DATA)
                     .logPatterns("ignored streaming request; ID mismatch")
@@ -473,7 +472,7 @@ final class FailureCatalog {
                     .nextStep("Compare the IDs: etcd-agentctl members; {log}")
                     .nextStep(
                             "If the data is wrong, restore this node's data or replace the member: {stop}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
-                    .warning("Do not run two members on copies of the same data.", OPERATOR_DECISION),
+                    .build("Do not run two members on copies of the same data.", OPERATOR_DECISION),
             failure(DiagnosisId.MEMBER_NOT_STARTED, DEGRADED)
                     .logPatterns("re-configuration failed due to not enough started members")
                     .logPatterns("rejecting member (?:add|remove|promote).*not enough healthy members")
@@ -482,7 +481,7 @@ final class FailureCatalog {
                     .definedBy(Evidence::unstartedMember)
                     .describe("A member was added but never started, which blocks restarts and recoveries.")
                     .nextStep(NextSteps::resolveUnstartedMembers)
-                    .warning("Do not stop another member until this is resolved.", OPERATOR_DECISION),
+                    .build("Do not stop another member until this is resolved.", OPERATOR_DECISION),
 
             // TLS
             failure(DiagnosisId.CERTIFICATE_EXPIRED, BLOCKING)
@@ -491,11 +490,12 @@ final class FailureCatalog {
                     .provenBy(Evidence::certificateInvalid)
                     .describe("A certificate has expired or is not yet valid.")
                     .nextStep("On each host, find the certificate files: {settings}")
-                    .nextStep("Check their dates and the clock: openssl x509 -in FILE -noout -dates; date")
+                    .nextStep("Check their validity periods: openssl x509 -in FILE -noout -dates")
+                    .nextStep("Check the clock: date -u")
                     .nextStep("Renew the certificate. etcd loads it for new connections without a restart.")
                     .nextStep(
                             "If the CA has expired, replace all files, then run on all hosts at once: systemctl restart {unit}")
-                    .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AUTHORITY, BLOCKING)
                     .logPatterns("certificate signed by unknown authority", "tls: unknown certificate authority")
                     .preconditions(Evidence::anyRunningMemberNotServing)
@@ -506,7 +506,7 @@ final class FailureCatalog {
                     .nextStep("Verify them: openssl verify -CAfile TRUSTED-CA CERT")
                     .nextStep("If the CA was replaced, restore the previous files on all hosts. "
                             + TlsAdvice.CA_ROTATION_STEPS)
-                    .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_NAMES, BLOCKING)
                     .logPatterns("x509: certificate is valid for .*, not ")
                     .logPatterns("x509: certificate is not valid for any names")
@@ -516,7 +516,7 @@ final class FailureCatalog {
                     .describe("A certificate does not cover the host name or address of its member.")
                     .nextStep("List the covered names: openssl x509 -in FILE -noout -ext subjectAltName")
                     .nextStep("Reissue the certificate with every name and address of the member.")
-                    .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.TLS_REJECTED, DEGRADED)
                     .logPatterns("rejected connection.*(?:tls|x509|remote error)")
                     .logPatterns("remote error: tls: ")
@@ -527,7 +527,7 @@ final class FailureCatalog {
                     .explain("One side rejects the certificate of the other and logs the reason.")
                     .nextStep(
                             "Read the logs of the other members, and check all certificate dates: openssl x509 -in FILE -noout -dates")
-                    .warning(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
             // Cluster state and performance
             failure(DiagnosisId.NO_QUORUM, BLOCKING)
@@ -538,7 +538,7 @@ final class FailureCatalog {
                     .definedBy(Evidence::noQuorum)
                     .describe("The cluster has no quorum, or this node cannot reach it. Writes are failing.")
                     .nextStep(NextSteps::restoreQuorum)
-                    .warning(
+                    .build(
                             "Do not use --force-new-cluster, wipe a member, or start one that has no data.",
                             NOT_RECOMMENDED),
             failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
@@ -549,7 +549,7 @@ final class FailureCatalog {
                     .nextStep(
                             "If members reject this agent, check its certificate and credentials: etcd-agent --check-config")
                     .nextStep(NextSteps::restoreQuorum)
-                    .warning(
+                    .build(
                             "Do not rebuild the cluster until you have confirmed that its quorum is lost.",
                             NOT_RECOMMENDED),
             failure(DiagnosisId.CORRUPT, BLOCKING)
@@ -567,10 +567,10 @@ final class FailureCatalog {
                     .nextStep("If one member differs from the majority, run on its host: {stop}")
                     .nextStep("When all running members agree: {etcdctl} alarm disarm")
                     .nextStep(
-                            "Then, on the stopped member's host: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
+                            "Replace the stopped member. On its host: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
                     .nextStep(
                             "If there is no majority, stop all members except the one that you trust, and run on its host: etcd-agentctl rebuild --dry-run")
-                    .warning("Do not disarm the alarm while the inconsistent member is running.", OPERATOR_DECISION),
+                    .build("Do not disarm the alarm while the inconsistent member is running.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_SPACE, BLOCKING)
                     .logPatterns("mvcc: database space exceeded")
                     .logPatterns("exceeded backend quota")
@@ -581,12 +581,13 @@ final class FailureCatalog {
                     .nextStep(NextSteps::repairOthersFirst)
                     .nextStep("Preview the compaction and defragmentation: etcd-agentctl alarms clear --dry-run")
                     .nextStep("Clear the alarm: etcd-agentctl alarms clear")
-                    .warning("Do not raise the quota until you know what uses the space.", NOT_RECOMMENDED),
+                    .build("Do not raise the quota until you know what uses the space.", NOT_RECOMMENDED),
             failure(DiagnosisId.CLOCK_DRIFT, HINT)
                     .logPatterns("prober found high clock drift", "the clock difference against peer .* is too high")
                     .describe("The clocks of this host and a peer differ by more than 1 s.")
-                    .nextStep("On both hosts: timedatectl; chronyc tracking")
-                    .warning("Do not step the clock of the leader.", NOT_RECOMMENDED),
+                    .nextStep("On both hosts, check the time synchronization: timedatectl")
+                    .nextStep("If they use chrony: chronyc tracking")
+                    .build("Do not step the clock of the leader.", NOT_RECOMMENDED),
             failure(DiagnosisId.PEER_UNREACHABLE, HINT)
                     .logPatterns(
                             "prober detected unhealthy status", "health check for peer [0-9a-f]+ could not connect")
@@ -594,7 +595,7 @@ final class FailureCatalog {
                     .unless(Evidence::noServingVoter)
                     .describe("etcd cannot reach another member.")
                     .nextStep("On that member's host: etcd-agentctl diagnose")
-                    .warning("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
+                    .build("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
             failure(DiagnosisId.SLOW_DISK, HINT)
                     .logPatterns("failed to send out heartbeat on time")
                     .logPatterns("slow fdatasync")
@@ -605,7 +606,7 @@ final class FailureCatalog {
                     .describe("The disk or CPU of this host is too slow for etcd.")
                     .nextStep("Check the disk load: iostat -x 1 5")
                     .nextStep("Move other workloads off this disk, or move etcd to a faster disk.")
-                    .warning("Do not restart members because of this: elections add more load.", NOT_RECOMMENDED),
+                    .build("Do not restart members because of this: elections add more load.", NOT_RECOMMENDED),
 
             // Exits without a more specific diagnosis
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
@@ -614,7 +615,7 @@ final class FailureCatalog {
                     .describe("etcd exited before opening its data, so the cause is in its settings or on its host.")
                     .nextStep("Correct the problem that the log line reports: {settings}")
                     .suggestStart()
-                    .warning(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::crashedWhileLoadingData)
@@ -624,7 +625,7 @@ final class FailureCatalog {
                     .nextStep("Check the database file: etcd-agentctl db check --file {database}")
                     .nextStep(
                             "Replace the member: etcd-agentctl recover --override data-unusable --reason 'crash at start'")
-                    .warning(DO_NOT_WIPE, OPERATOR_DECISION),
+                    .build(DO_NOT_WIPE, OPERATOR_DECISION),
             failure(DiagnosisId.UNKNOWN_ERROR, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedWithError)
@@ -635,7 +636,7 @@ final class FailureCatalog {
                     .nextStep(
                             "Search etcd's issue tracker for the error. A newer patch version may start with the same data.")
                     .suggestStart()
-                    .warning("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
+                    .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
 
     /** Rejected clients are routine and not a failure. Since 3.5, etcd's message distinguishes clients from peers. */
     private static final String REJECTED_CLIENT = "rejected connection on client endpoint";
@@ -646,7 +647,7 @@ final class FailureCatalog {
         return new Failure.Builder(id, severity);
     }
 
-    /** A failure that a log line mentions, with the character range of the match. */
+    /** A failure whose pattern matches a log line, with the character range of the match. */
     record LogMatch(Failure failure, int from, int to) {}
 
     static Optional<LogMatch> findLogMatch(String line) {

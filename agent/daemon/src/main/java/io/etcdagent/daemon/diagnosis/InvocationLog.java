@@ -67,7 +67,7 @@ record InvocationLog(List<String> lines) {
     private static final DateTimeFormatter ZAP_TIME =
             DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss[.SSSSSS][.SSS]XX", Locale.ROOT);
 
-    /** Returns the latest invocation in lines that may span several. */
+    /** Extracts the latest invocation from lines that may span several invocations. */
     static InvocationLog fromLatest(List<String> lines) {
         return new InvocationLog(lines.subList(Math.max(0, lastIndexOf(INVOCATION_START, lines)), lines.size()));
     }

@@ -44,13 +44,13 @@ final class NextSteps {
                     && operation.phase() == Phase.VERIFY
                     && operation.kind() != OperationKind.REBUILD;
             return retrying
-                    ? "The agent then starts etcd automatically. To check: etcd-agentctl status"
-                    : "Then start etcd: etcd-agentctl start";
+                    ? "Wait for the agent to start etcd automatically. To check: etcd-agentctl status"
+                    : "Start etcd: etcd-agentctl start";
         }
         return evidence.previouslyJoined().isMet()
-                ? "Then check again: etcd-agentctl diagnose"
+                ? "Check again: etcd-agentctl diagnose"
                 : "{data} contains no data. If this host was a member, replace it with " + RECOVER
-                        + ". Only to create a new cluster: systemctl start --no-block {unit}";
+                        + ". Only if you intend to create a new cluster: systemctl start --no-block {unit}";
     }
 
     /**
@@ -63,7 +63,7 @@ final class NextSteps {
         List<String> steps = new ArrayList<>(List.of(
                 "This member has writes that the cluster lacks. To keep them and lose the cluster's later writes, run on "
                         + servingNames + ": systemctl stop {unit}",
-                "Then, on this host: etcd-agentctl rebuild",
+                "Once those members are stopped, run on this host: etcd-agentctl rebuild",
                 "To discard this member's writes instead, follow the remaining steps."));
         steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes discarded'"));
         return steps;
@@ -116,11 +116,11 @@ final class NextSteps {
                 steps.add("If possible, start the other members with their data. On " + unhealthyPeerLabels(evidence)
                         + ": etcd-agentctl diagnose");
             }
-            // The cluster has a quorum, so the missing voters were rolled back. Their replacements would block each
-            // other.
+            // The cluster has a quorum, so some serving voters were rolled back. Replacing one requires the others
+            // to be healthy, which would deadlock.
             steps.add("To continue with the data of the serving members, run on one of their hosts: "
                     + RollbackDetector.ACCEPT_COMMAND);
-            steps.add("Then check again on this host: etcd-agentctl diagnose");
+            steps.add("Check again on this host: etcd-agentctl diagnose");
             return steps;
         }
         otherMembers.stream()
@@ -171,7 +171,7 @@ final class NextSteps {
                 .toList();
     }
 
-    /** Explains when to wait and when to rebuild. Only the agent of each member knows the state of its data. */
+    /** Returns the steps that decide between waiting and rebuilding. Only a member's own agent can inspect its data. */
     static List<String> restoreQuorum(Evidence evidence) {
         Optional<String> joinStep = joinOtherCluster(evidence);
         if (joinStep.isPresent()) {
@@ -199,7 +199,7 @@ final class NextSteps {
         return steps;
     }
 
-    /** If this cluster has no quorum and another one is serving, it has already been rebuilt. */
+    /** Returns the join step if this cluster has no quorum and another one is serving, which indicates a rebuild. */
     private static Optional<String> joinOtherCluster(Evidence evidence) {
         return evidence.cluster().servingVoters().isEmpty()
                 ? OtherClusters.findConflict(evidence.cluster(), evidence.node().unitName())
@@ -210,7 +210,8 @@ final class NextSteps {
     /** Returns the step that must precede a command that requires all members. */
     static List<String> repairOthersFirst(Evidence evidence) {
         return evidence.otherMemberNotServing().isMet()
-                ? List.of("First, on " + unhealthyPeerLabels(evidence) + ": etcd-agentctl diagnose")
+                ? List.of("Repair the unhealthy members first. On " + unhealthyPeerLabels(evidence)
+                        + ": etcd-agentctl diagnose")
                 : List.of();
     }
 

@@ -138,8 +138,8 @@ public final class EtcdDiscovery {
     }
 
     /**
-     * Returns the prefix that switches from root to the unit's user. Root must not run a program that this user may
-     * control, and could read files that etcd cannot.
+     * Returns the prefix that switches from root to the unit's user. The program may be writable by that user, so it must
+     * not run as root. Root could also read files that etcd cannot.
      */
     private static List<String> launcher(ServiceDefinition service) {
         if (!"root".equals(System.getProperty("user.name"))
@@ -258,8 +258,8 @@ public final class EtcdDiscovery {
     }
 
     /**
-     * Returns the command and environment of the running process if it is visible. They determine all settings except
-     * those in a config file, so existing problems affect only the next start and are downgraded to warnings.
+     * Returns the command and environment of the running process if it is visible. Existing problems are then
+     * downgraded to warnings, because they affect only the next start.
      */
     private Optional<EtcdCommand> readRunningCommand(
             ServiceDefinition service, EtcdCommand nextCommand, List<ConfigProblem> problems) {

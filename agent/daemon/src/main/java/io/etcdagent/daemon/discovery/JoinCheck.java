@@ -21,7 +21,7 @@ final class JoinCheck {
     static final Map<String, String> PLACEHOLDER_VARIABLES =
             JoinSettings.variables("join-placeholder=http://join.invalid:1");
 
-    private static final String NO_SIDE_EFFECTS = " This is safe, because a member with data ignores these settings.";
+    private static final String SAFETY_NOTE = " This is safe, because a member with data ignores these settings.";
 
     private JoinCheck() {}
 
@@ -70,7 +70,7 @@ final class JoinCheck {
         if (!flags.isEmpty()) {
             return Optional.of("ExecStart of " + unit + " has " + flags
                     + ", which would conflict with the join variables. Remove these flags, or replace them with ETCD_* variables."
-                    + NO_SIDE_EFFECTS + " To edit the unit: systemctl edit --full " + unit);
+                    + SAFETY_NOTE + " To edit the unit: systemctl edit --full " + unit);
         }
         List<String> conflicts = new ArrayList<>();
         PLACEHOLDER_VARIABLES.forEach((name, value) -> {
@@ -82,7 +82,7 @@ final class JoinCheck {
         });
         if (!conflicts.isEmpty()) {
             return Optional.of(unit + " has " + String.join(" and ", conflicts) + ", which overrides " + file
-                    + ". Move it to the unit or to a drop-in that sorts before etcd-agent.conf." + NO_SIDE_EFFECTS
+                    + ". Move it to the unit or to a drop-in that sorts before etcd-agent.conf." + SAFETY_NOTE
                     + " Then run: systemctl daemon-reload");
         }
         return Stream.of("discovery-endpoints", "discovery-token")
@@ -90,6 +90,6 @@ final class JoinCheck {
                 .findFirst()
                 .map(setting -> unit + " uses discovery (" + setting.source()
                         + "), which etcd does not accept together with a member list. Remove the discovery settings."
-                        + NO_SIDE_EFFECTS + " Then run: systemctl daemon-reload");
+                        + SAFETY_NOTE + " Then run: systemctl daemon-reload");
     }
 }

@@ -34,7 +34,7 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
                 .toList());
     }
 
-    /** Removes every attribution to a gate that did not fail. */
+    /** Clears the cause of each result if the gate that it refers to did not fail. */
     static List<GateView> pruneCauses(List<GateView> results) {
         return results.stream()
                 .map(gate -> results.stream().anyMatch(gate::isCausedBy) ? gate : gate.withoutCause())

@@ -15,7 +15,7 @@ public final class NextStartGate {
 
     private NextStartGate() {}
 
-    /** Checks a stop that a start will follow. Fails unless the member would start again safely. */
+    /** Checks a restart. Fails unless the member would start again safely. */
     public static GateView checkRestart(PreflightReport report) {
         return evaluate(report, report.restartBlockers());
     }

@@ -98,7 +98,7 @@ public final class NospaceGates {
         return problems.isEmpty() ? pass("All members are healthy.") : fail(joinSentences(problems), CHECK_HEALTH);
     }
 
-    /** An operation that waits for the lock would proceed as soon as the alarm is cleared. */
+    /** An operation waiting for the lock would proceed as soon as the alarm is cleared. */
     private static GateResult lockFree(Optional<List<String>> queue) {
         if (queue.isEmpty()) {
             return fail("Cannot read the queue of the restart lock.", SHOW_LOCK);

@@ -118,7 +118,7 @@ public final class RecoverGates {
         record Immovable(String reason, String remedy) implements DataState {}
     }
 
-    /** The diagnosed reason why the local member is dead. */
+    /** The diagnosed cause of the local member's failure. */
     public sealed interface FailureCause {
 
         /** The member's data is unusable, and replacing the member fixes the problem. */
@@ -236,9 +236,8 @@ public final class RecoverGates {
     }
 
     /**
-     * Passes if the other healthy voters form a quorum. They then keep it throughout the recovery, however many others are
-     * down: the removal does not increase the quorum size, a learner does not count, and the promotion adds a healthy
-     * voter. A single voter is a quorum if the local node has no vote.
+     * Passes if the other healthy voters form a quorum. The quorum then holds throughout the recovery: the removal does
+     * not increase the quorum size, a learner does not count, and the promotion adds a healthy voter. A single voter is a quorum if the local node has no vote.
      */
     private static GateResult quorumWithoutMe(OtherMembers others) {
         List<Member> voters = others.voters();

@@ -138,7 +138,7 @@ public final class StopGates {
 
         record Unknown(String reason) implements RecordState {}
 
-        /** Returns the state for an operation that has written its record, where a missing record was removed. */
+        /** Maps {@link None} to {@link Removed}, for an operation that has already written its record. */
         default RecordState expectWrittenBy(String operation) {
             return this instanceof None ? new Removed(operation) : this;
         }
@@ -211,7 +211,7 @@ public final class StopGates {
 
     /**
      * Returns a failure unless a quorum currently confirms the member list and the list belongs to the recorded cluster. The
-     * other gates count the members in this list, so a stale or foreign list would invalidate them.
+     * other gates count the members in this list, so a stale list or another cluster's list would invalidate them.
      */
     static Optional<GateResult> checkMemberList(ClusterView cluster, String unit) {
         if (cluster.clusterMismatch().isPresent()) {
@@ -262,7 +262,8 @@ public final class StopGates {
                         others.describeUnhealthyVoters(),
                         others.diagnoseUnhealthyVoters(),
                         new NextStep(
-                                "Then replace one rolled-back member at a time, on its host", "etcd-agentctl recover"));
+                                "To replace the rolled-back members, run on one host at a time",
+                                "etcd-agentctl recover"));
     }
 
     /**
@@ -445,8 +446,8 @@ public final class StopGates {
 
     /**
      * Passes if the member at the local endpoint is the one that the local unit runs and that the operation was requested
-     * for. The other gates exclude the member at the local endpoint. If that were a remote member, the stop would take down
-     * a member that they count on.
+     * for. The other gates exclude the member at the local endpoint. If the endpoint pointed to a remote member, the stop would
+     * take down a member that they had counted toward the quorum.
      */
     private static GateResult sameMember(OtherMembers others, StopContext context) {
         ClusterView cluster = context.cluster();

@@ -47,6 +47,7 @@ final class DataCheck {
     private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct";
     private static final String MOVED_DATA_REMEDY =
             "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop, move it, and run etcd-agentctl start";
+
     private final AtomicFile lastWalDirectory;
     private final Predicate<Path> isHidden;
 
@@ -96,7 +97,6 @@ final class DataCheck {
                     ? List.of()
                     : List.of(noData(nextStart, cluster, configuredWal, runningWal));
         }
-
         if (runningWal.isPresent() && hasWal(runningWal.get()) && !Files.isSameFile(runningWal.get(), configuredWal)) {
             return List.of(new PreflightFinding(
                     Kind.WRONG_DATA,
@@ -189,7 +189,7 @@ final class DataCheck {
     /** Suggests how to replace lost data. A running etcd keeps deleted files open and serves them until it stops. */
     private static String replaceAdvice(NextStart nextStart, ClusterView cluster) {
         if (cluster.members().isEmpty()) {
-            return "If the cluster's data is lost, run etcd-agentctl rebuild --backup FILE. Only to create a new cluster: systemctl start "
+            return "If the cluster's data is lost, run etcd-agentctl rebuild --backup FILE. Only if you intend to create a new cluster: systemctl start "
                     + nextStart.unit();
         }
         if (nextStart.runningSettings().isPresent()
@@ -207,7 +207,7 @@ final class DataCheck {
      */
     private static List<PreflightFinding> checkOwner(Path directory, NextStart nextStart, ClusterView cluster)
             throws IOException {
-        Optional<WalRecord.Metadata> metadata = metadata(directory);
+        Optional<WalRecord.Metadata> metadata = readMetadata(directory);
         if (metadata.isEmpty() || cluster.members().isEmpty()) {
             return List.of();
         }
@@ -236,7 +236,7 @@ final class DataCheck {
     }
 
     /** Returns empty if the WAL is corrupt, in which case etcd exits harmlessly. */
-    private static Optional<WalRecord.Metadata> metadata(Path directory) throws IOException {
+    private static Optional<WalRecord.Metadata> readMetadata(Path directory) throws IOException {
         try (WalReader reader = WalReader.open(directory, NO_LOCKS)) {
             for (int i = 0; i < MAX_HEADER_RECORDS; i++) {
                 if (reader.next().orElse(null) instanceof WalRecord.Metadata metadata) {

@@ -170,7 +170,6 @@ final class EtcdValidator {
     private static Path writeTemporary(String content, String permissions) throws IOException {
         Path file = Files.createTempFile("etcd-agent-preflight", ".yml");
         try {
-
             return Files.setPosixFilePermissions(
                     Files.writeString(file, content), PosixFilePermissions.fromString(permissions));
         } catch (IOException e) {

@@ -114,7 +114,8 @@ public final class HostPreflight implements Preflight {
     }
 
     /**
-     * If the first directory below a sandboxed root is visible, files that are missing inside it are really missing.
+     * Returns whether the sandbox may be hiding a path. A path is not hidden if its top-level directory under the
+     * sandboxed root is visible.
      */
     private boolean isHidden(Path path) {
         return path.startsWith(CREDENTIALS)

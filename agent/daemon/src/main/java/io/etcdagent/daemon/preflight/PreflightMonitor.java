@@ -27,6 +27,7 @@ public final class PreflightMonitor implements AutoCloseable {
 
     /** A warning must clear soon after it has been fixed. */
     private static final Duration WARNING_CHECK_INTERVAL = Duration.ofSeconds(30);
+
     /** A critical finding degrades the node, so it must clear promptly. */
     private static final Duration CRITICAL_CHECK_INTERVAL = Duration.ofSeconds(2);
 

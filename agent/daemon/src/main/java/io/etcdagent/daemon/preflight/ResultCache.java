@@ -8,7 +8,7 @@ import java.util.Map;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
-/** Caches the result of an expensive check until its input changes. Not thread-safe. */
+/** Caches the result of an expensive check until its key changes. Not thread-safe. */
 final class ResultCache<V> {
 
     /** A computation that runs a program or reads files. */
@@ -22,7 +22,8 @@ final class ResultCache<V> {
     /**
      * Creates an empty cache.
      *
-     * @param isReusable tests whether a result may be cached; the cause of a failure may not be part of the input
+     * @param isReusable tests whether a result may be cached; a failure can depend on state that the key does not
+     *     cover
      */
     ResultCache(Predicate<V> isReusable) {
         this.isReusable = isReusable;

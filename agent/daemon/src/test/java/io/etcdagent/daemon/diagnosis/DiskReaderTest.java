@@ -133,7 +133,7 @@ final class DiskReaderTest {
     }
 
     /** Diagnoses a stopped member with the given high-water mark. */
-    private DiagnosisReport diagnosis(long highWaterIndex) {
+    private DiagnosisReport diagnoseStoppedMember(long highWaterIndex) {
         Evidence evidence = EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
                 .highWaterMark(TERM, highWaterIndex)
                 .evidence();
@@ -165,7 +165,7 @@ final class DiskReaderTest {
     @Test
     void diagnose_stoppedMember_findsNoWalProblem() throws IOException {
         writeWal();
-        DiagnosisReport diagnosis = diagnosis(LAST_INDEX);
+        DiagnosisReport diagnosis = diagnoseStoppedMember(LAST_INDEX);
         assertFinding(DiagnosisId.STOPPED, "", diagnosis);
         assertEquals(List.of(), diagnosis.skippedChecks());
     }
@@ -176,7 +176,7 @@ final class DiskReaderTest {
         FindingView cause = assertFinding(
                 DiagnosisId.ROLLED_BACK,
                 "The WAL ends at index 20 \\(term 7\\), but had reached index 21 ",
-                diagnosis(LAST_INDEX + 1));
+                diagnoseStoppedMember(LAST_INDEX + 1));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         assertTrue(cause.reasons().toString().contains(" has commit index 50000."), cause::toString);
     }
@@ -188,10 +188,10 @@ final class DiskReaderTest {
         FindingView cause = assertFinding(
                 DiagnosisId.WAL_CORRUPT,
                 "The WAL is corrupt: .*" + segment.getFileName() + ": at byte \\d+: ",
-                diagnosis(LAST_INDEX));
+                diagnoseStoppedMember(LAST_INDEX));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         Files.write(segment, new byte[0]);
-        assertFinding(DiagnosisId.WAL_CORRUPT, "The WAL is corrupt: ", diagnosis(LAST_INDEX));
+        assertFinding(DiagnosisId.WAL_CORRUPT, "The WAL is corrupt: ", diagnoseStoppedMember(LAST_INDEX));
     }
 
     /** Simulates a torn write, in which only the first sectors reached the disk. */
@@ -199,7 +199,7 @@ final class DiskReaderTest {
     void diagnose_tornWalTail_isRollbackNotCorruption() throws IOException {
         writeWal();
         corruptSegment(wal -> Arrays.fill(wal, 512, wal.length, (byte) 0));
-        assertFinding(DiagnosisId.ROLLED_BACK, "The WAL ends at index ", diagnosis(LAST_INDEX));
+        assertFinding(DiagnosisId.ROLLED_BACK, "The WAL ends at index ", diagnoseStoppedMember(LAST_INDEX));
     }
 
     @Test
@@ -207,7 +207,9 @@ final class DiskReaderTest {
         writeWal();
         Files.move(segment, segment.resolveSibling("0000000000000001-00000000000fffff.wal"));
         assertFinding(
-                DiagnosisId.WAL_MISSING, "The WAL is incomplete: .*the WAL starts at index ", diagnosis(LAST_INDEX));
+                DiagnosisId.WAL_MISSING,
+                "The WAL is incomplete: .*the WAL starts at index ",
+                diagnoseStoppedMember(LAST_INDEX));
     }
 
     @Test
@@ -217,9 +219,10 @@ final class DiskReaderTest {
                 DiagnosisId.STRAY_MEMBER,
                 "The WAL belongs to cluster 5, but the responding members belong to cluster "
                         + ClusterFixture.CLUSTER_ID,
-                diagnosis(LAST_INDEX));
+                diagnoseStoppedMember(LAST_INDEX));
         writeWal(ClusterFixture.id(2), ClusterFixture.CLUSTER_ID);
-        assertFinding(DiagnosisId.MEMBER_ID_MISMATCH, "The WAL belongs to member m2 ", diagnosis(LAST_INDEX));
+        assertFinding(
+                DiagnosisId.MEMBER_ID_MISMATCH, "The WAL belongs to member m2 ", diagnoseStoppedMember(LAST_INDEX));
     }
 
     @Test
@@ -234,7 +237,7 @@ final class DiskReaderTest {
     }
 
     private void assertSkipped(String expected) {
-        DiagnosisReport diagnosis = diagnosis(LAST_INDEX + 1);
+        DiagnosisReport diagnosis = diagnoseStoppedMember(LAST_INDEX + 1);
         assertFinding(DiagnosisId.STOPPED, "", diagnosis);
         assertTrue(diagnosis.skippedChecks().toString().contains(expected), diagnosis::toString);
     }

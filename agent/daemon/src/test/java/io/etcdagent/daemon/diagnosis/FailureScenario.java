@@ -12,7 +12,7 @@ import java.util.stream.Stream;
  */
 record FailureScenario(String name, ClusterKind kind, boolean destructive, Fault fault, ExpectedOutcome outcome) {
 
-    /** Breaks the stopped faulty member and starts it. */
+    /** Injects a fault into the stopped member and starts it. */
     interface Fault {
         void inject(FaultyCluster cluster) throws Exception;
     }

@@ -157,7 +157,7 @@ final class FaultyCluster implements AutoCloseable {
     }
 
     private static void put(EtcdConnection connection, String key, String value) {
-        // A leader election can abort a write, which is retried. A rejected write is not.
+        // Retry writes that a leader election aborts, but fail on rejected writes.
         Await.until(key + " is written", TIMEOUT, () -> {
             try {
                 return connection

@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.discovery;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.CertificateInfo;
@@ -86,8 +88,8 @@ class LocalMemberTest {
         assertEquals(
                 new SourcedValue<>("default", "etcd's default, unless /usr/bin/docker sets it", false),
                 settings.name());
-        assertEquals(false, settings.dataDirectory().certain());
-        assertEquals(true, settings.urls("advertise-client-urls").certain());
+        assertFalse(settings.dataDirectory().certain());
+        assertTrue(settings.urls("advertise-client-urls").certain());
     }
 
     @Test
