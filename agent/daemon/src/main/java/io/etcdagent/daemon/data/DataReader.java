@@ -213,7 +213,7 @@ public final class DataReader {
         runWithPermit(watchPermits, () -> {
             try (WatchStream changes = members.call(
                     FIRST_PAGE_TIMEOUT,
-                    (member, timeout) -> member.changes(query.prefix(), query.revision(), timeout))) {
+                    (member, timeout) -> member.openWatchStream(query.prefix(), query.revision(), timeout))) {
                 output.onDisconnect(changes::close);
                 WatchStream.WatchHeader header = changes.header();
                 JsonLinesWriter lines = new JsonLinesWriter(output);
@@ -386,7 +386,7 @@ public final class DataReader {
      */
     private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
         try (WatchStream changes =
-                members.call(CALL_TIMEOUT, (member, timeout) -> member.changes(prefix, 1, timeout))) {
+                members.call(CALL_TIMEOUT, (member, timeout) -> member.openWatchStream(prefix, 1, timeout))) {
             changes.next(Deadline.after(CALL_TIMEOUT, System::nanoTime));
             return compacted;
         } catch (EtcdException e) {

@@ -74,7 +74,7 @@ final class JsonLinesWriter {
     void writeEvent(WatchBatch changes, int valueBytes) throws ClientDisconnectedException {
         EventKind kind = changes.isDelete() ? EventKind.DELETE : EventKind.PUT;
         writeAscii("{\"event\":{\"kind\":\"" + kind.wireName() + "\",\"key\":");
-        writeKeyView(changes.key(), !changes.isDelete(), valueBytes);
+        writeKeyView(changes.entry(), !changes.isDelete(), valueBytes);
         writeAscii("}}");
         endLine();
     }

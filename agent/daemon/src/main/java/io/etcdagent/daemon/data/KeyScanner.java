@@ -139,7 +139,7 @@ final class KeyScanner {
     private Page read(long readRevision, boolean serializable, Duration timeout) throws EtcdException {
         boolean hasValues = !range.keysOnly();
         while (true) {
-            Optional<KeyPage> read = member.page(
+            Optional<KeyPage> read = member.readPage(
                     new PageRequest(
                             planner.from(),
                             planner.blockEnd(),

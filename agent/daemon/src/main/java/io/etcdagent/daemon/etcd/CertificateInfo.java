@@ -57,7 +57,7 @@ public record CertificateInfo(
         String subject = certificate.getSubjectX500Principal().getName();
         return new CertificateInfo(
                 subject.isEmpty() ? "serial " + certificate.getSerialNumber().toString(16) : subject,
-                isAnchor(certificate),
+                isTrustAnchor(certificate),
                 certificate.getNotBefore().toInstant(),
                 certificate.getNotAfter().toInstant(),
                 hosts(certificate),
@@ -65,7 +65,7 @@ public record CertificateInfo(
                 allowsUsage(certificate, CLIENT_AUTHENTICATION));
     }
 
-    private static boolean isAnchor(X509Certificate certificate) {
+    private static boolean isTrustAnchor(X509Certificate certificate) {
         return certificate.getVersion() < VERSION_WITH_EXTENSIONS
                 || certificate.getBasicConstraints() >= 0
                 || certificate.getIssuerX500Principal().equals(certificate.getSubjectX500Principal());

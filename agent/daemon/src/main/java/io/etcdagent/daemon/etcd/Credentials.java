@@ -41,7 +41,7 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
     }
 
     /**
-     * Returns the advice for a denied call, with commands quoted, because callers may append punctuation.
+     * Returns the remedy for a denied call. Commands are quoted because callers may append punctuation.
      *
      * @param errorText etcd's error message
      */

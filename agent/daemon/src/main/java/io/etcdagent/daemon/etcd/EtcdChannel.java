@@ -23,7 +23,7 @@ final class EtcdChannel {
     private boolean closed;
 
     /**
-     * Creates the holder without connecting.
+     * Creates an instance without connecting.
      *
      * @param factory creates an unconnected channel with the current certificates; throws {@link
      *     IllegalArgumentException} if the endpoint is unsupported

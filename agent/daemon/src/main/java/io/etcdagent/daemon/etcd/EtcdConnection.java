@@ -121,7 +121,7 @@ public interface EtcdConnection {
      * @return the page, or empty if the response exceeds {@code maxBytes}
      * @throws EtcdException of kind {@code COMPACTED} if the revision has been compacted
      */
-    Optional<KeyPage> page(PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller)
+    Optional<KeyPage> readPage(PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller)
             throws EtcdException;
 
     /**
@@ -130,7 +130,7 @@ public interface EtcdConnection {
      * @param fromRevision the first revision to return, or 0 for future changes only
      * @param timeout the limit for creating the watch; the watch itself never times out
      */
-    WatchStream changes(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException;
+    WatchStream openWatchStream(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException;
 
     /** Lists the leases on this member. Requires etcd 3.3 or later. */
     List<LeaseId> leases(Duration timeout) throws EtcdException;

@@ -130,18 +130,18 @@ public class EtcdFailover {
     private static void requireSameCluster(Optional<ClusterId> cluster, EtcdConnection member, Duration timeout)
             throws EtcdException {
         if (cluster.isEmpty()) {
-            throw skipped(member, "the local cluster ID has not been determined yet");
+            throw skipException(member, "the local cluster ID has not been determined yet");
         }
         Optional<ClusterId> cachedId = member.cachedClusterId();
         ClusterId actualId =
                 cachedId.isPresent() ? cachedId.get() : member.status(timeout).clusterId();
         if (!actualId.equals(cluster.get())) {
-            throw skipped(
+            throw skipException(
                     member, "cluster ID mismatch: expected " + cluster.get().hex() + ", found " + actualId.hex());
         }
     }
 
-    private static EtcdException skipped(EtcdConnection member, String reason) {
+    private static EtcdException skipException(EtcdConnection member, String reason) {
         return new EtcdException(EtcdException.Kind.REFUSED, reason + " (" + member.endpoint() + ")");
     }
 

@@ -95,9 +95,9 @@ public final class EtcdHttp {
         }
         Deadline deadline = Deadline.after(timeout, nanoClock);
         // Bypass any proxy configured in the environment.
-        try (Socket plain = new Socket(Proxy.NO_PROXY)) {
-            closeAfter(timeout, plain);
-            Socket socket = connect(plain, endpoint);
+        try (Socket plainSocket = new Socket(Proxy.NO_PROXY)) {
+            closeAfter(timeout, plainSocket);
+            Socket socket = connect(plainSocket, endpoint);
             String request = "GET " + path + " HTTP/1.0\r\nHost: " + endpoint.getRawAuthority() + "\r\n\r\n";
             send(socket, request);
             return socket.getInputStream().readNBytes(maxBytes);
@@ -156,18 +156,18 @@ public final class EtcdHttp {
                 new String(response, bodyStart, response.length - bodyStart, StandardCharsets.UTF_8));
     }
 
-    private Socket connect(Socket plain, URI endpoint) throws IOException {
+    private Socket connect(Socket plainSocket, URI endpoint) throws IOException {
         int port = UrlHost.port(endpoint);
         if (port < 0) {
             throw new IOException("the URL has no host or port");
         }
         String host = UrlHost.of(endpoint).replaceFirst("^\\[(.*)\\]$", "$1");
-        plain.connect(new InetSocketAddress(host, port));
-        return "https".equals(endpoint.getScheme()) ? wrapWithTls(plain, host, port) : plain;
+        plainSocket.connect(new InetSocketAddress(host, port));
+        return "https".equals(endpoint.getScheme()) ? wrapWithTls(plainSocket, host, port) : plainSocket;
     }
 
     /** Uses the same certificates, cipher suites and host name verification as the gRPC connections. */
-    private Socket wrapWithTls(Socket plain, String host, int port) throws IOException {
+    private Socket wrapWithTls(Socket plainSocket, String host, int port) throws IOException {
         if (tls.isEmpty()) {
             throw new IOException("no certificate authority is configured");
         }
@@ -178,7 +178,7 @@ public final class EtcdHttp {
             throw new IOException(e.getMessage(), e);
         }
         SSLSocket socket = (SSLSocket)
-                ((JdkSslContext) context).context().getSocketFactory().createSocket(plain, host, port, true);
+                ((JdkSslContext) context).context().getSocketFactory().createSocket(plainSocket, host, port, true);
         SSLParameters parameters = socket.getSSLParameters();
         parameters.setEndpointIdentificationAlgorithm("HTTPS");
         parameters.setCipherSuites(context.cipherSuites().toArray(String[]::new));

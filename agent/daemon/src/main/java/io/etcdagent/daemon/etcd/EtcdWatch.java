@@ -39,7 +39,7 @@ final class EtcdWatch {
     /** Applies only to the login of an asynchronous watch; the watch itself never times out. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(5);
 
-    private static final WatchResponse SERVER_ENDED = WatchResponse.newBuilder()
+    private static final WatchResponse END_OF_STREAM = WatchResponse.newBuilder()
             .setCancelReason("stream closed by the server")
             .build();
 
@@ -121,7 +121,7 @@ final class EtcdWatch {
         }
     }
 
-    /** Implements {@link EtcdConnection#changes}. */
+    /** Implements {@link EtcdConnection#openWatchStream}. */
     static WatchStream read(RpcInvoker invoker, byte[] prefix, long fromRevision, Duration timeout)
             throws EtcdException {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
@@ -145,7 +145,7 @@ final class EtcdWatch {
         try {
             WatchBatch batch = RpcInvoker.await(read);
             if (batch == null) {
-                throw canceledException(SERVER_ENDED);
+                throw canceledException(END_OF_STREAM);
             }
             if (batch.metadata().getCanceled()) {
                 throw canceledException(batch.metadata());
@@ -189,14 +189,18 @@ final class EtcdWatch {
             if (batch.metadata().getCanceled()) {
                 finish(canceledException(batch.metadata()));
                 cancel();
-            } else if (finished.get()) {
-                return;
-            } else if (batch.metadata().getCreated()) {
+            } else if (!finished.get()) {
+                notifyListener(batch);
+            }
+        }
+
+        private void notifyListener(WatchBatch batch) {
+            if (batch.metadata().getCreated()) {
                 listener.onStart();
             } else if (batch.hasChanges()) {
                 List<String> keys = new ArrayList<>();
                 while (batch.next()) {
-                    keys.add(ByteString.copyFrom(batch.key().key()).toStringUtf8());
+                    keys.add(ByteString.copyFrom(batch.entry().key()).toStringUtf8());
                 }
                 listener.onChange(keys);
             }
@@ -209,7 +213,7 @@ final class EtcdWatch {
 
         @Override
         public void onCompleted() {
-            finish(canceledException(SERVER_ENDED));
+            finish(canceledException(END_OF_STREAM));
         }
 
         @Override

@@ -146,8 +146,8 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         };
     }
 
-    static String formatDuration(Duration time) {
-        return time.toMillis() % 1000 == 0 ? time.toSeconds() + " s" : time.toMillis() + " ms";
+    static String formatDuration(Duration duration) {
+        return duration.toMillis() % 1000 == 0 ? duration.toSeconds() + " s" : duration.toMillis() + " ms";
     }
 
     /** Describes the innermost recognized cause. gRPC, Netty and the JDK each add a layer of wrapping. */
@@ -191,29 +191,29 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
             return Optional.of("connection timed out");
         }
         // Native socket errors and TLS alerts differ only in their messages.
-        String lower = message.toLowerCase(Locale.ROOT);
-        int alert = lower.indexOf(TLS_ALERT);
+        String lowerCaseMessage = message.toLowerCase(Locale.ROOT);
+        int alert = lowerCaseMessage.indexOf(TLS_ALERT);
         if (alert >= 0) {
             return Optional.of("server rejected the client certificate or TLS version: alert "
-                    + lower.substring(alert + TLS_ALERT.length()));
+                    + lowerCaseMessage.substring(alert + TLS_ALERT.length()));
         }
-        if (lower.contains("no subject alternative") || lower.contains("no name matching")) {
+        if (lowerCaseMessage.contains("no subject alternative") || lowerCaseMessage.contains("no name matching")) {
             return Optional.of("server certificate does not match the host name: " + message);
         }
-        if (lower.contains("connection refused")) {
+        if (lowerCaseMessage.contains("connection refused")) {
             return Optional.of("connection refused");
         }
-        return lower.contains("no route to host") || lower.contains("network is unreachable")
+        return lowerCaseMessage.contains("no route to host") || lowerCaseMessage.contains("network is unreachable")
                 ? Optional.of("no route to host")
                 : Optional.empty();
     }
 
     /** Describes an error without a recognized cause. On an http/https mismatch, etcd simply closes the connection. */
     private String describeUnrecognized(Status status, String errorText) {
-        String lower = errorText.toLowerCase(Locale.ROOT);
+        String lowerCaseMessage = errorText.toLowerCase(Locale.ROOT);
         boolean closedByPeer = Stream.of(
                         "connection reset", "broken pipe", "network closed", "connection closed", "channel shutdown")
-                .anyMatch(lower::contains);
+                .anyMatch(lowerCaseMessage::contains);
         if (closedByPeer) {
             return "connection closed: etcd stopped or does not serve " + endpoint.getScheme();
         }

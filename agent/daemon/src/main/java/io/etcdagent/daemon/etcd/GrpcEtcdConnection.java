@@ -267,7 +267,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
 
     @Override
     public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
-        return keyValues(singleKeyRequest(key), "read of " + key, timeout).stream()
+        return readRange(singleKeyRequest(key), "read of " + key, timeout).stream()
                 .findFirst();
     }
 
@@ -280,10 +280,10 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setSortTarget(SortTarget.CREATE)
                 .setSortOrder(SortOrder.ASCEND)
                 .build();
-        return keyValues(request, "read of prefix " + prefix, timeout);
+        return readRange(request, "read of prefix " + prefix, timeout);
     }
 
-    private List<KeyValue> keyValues(RangeRequest request, String action, Duration timeout) throws EtcdException {
+    private List<KeyValue> readRange(RangeRequest request, String action, Duration timeout) throws EtcdException {
         return rpc.call(KVGrpc.getRangeMethod(), request, action, timeout).getKvsList().stream()
                 .map(KeyValue::of)
                 .toList();
@@ -301,7 +301,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     }
 
     @Override
-    public Optional<KeyPage> page(PageRequest page, int maxBytes, Duration timeout, Consumer<Runnable> canceller)
+    public Optional<KeyPage> readPage(PageRequest page, int maxBytes, Duration timeout, Consumer<Runnable> canceller)
             throws EtcdException {
         RangeRequest request = RangeRequest.newBuilder()
                 .setKey(ByteString.copyFrom(page.from()))
@@ -328,7 +328,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     }
 
     @Override
-    public WatchStream changes(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException {
+    public WatchStream openWatchStream(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException {
         return EtcdWatch.read(rpc, prefix, fromRevision, timeout);
     }
 
@@ -362,13 +362,13 @@ final class GrpcEtcdConnection implements EtcdConnection {
             long seconds = responses.next().getTTL();
             responses.forEachRemaining(ignored -> {});
             if (seconds <= 0) {
-                throw expired(lease);
+                throw leaseExpiredException(lease);
             }
             return Duration.ofSeconds(seconds);
         });
     }
 
-    private EtcdException expired(LeaseId lease) {
+    private EtcdException leaseExpiredException(LeaseId lease) {
         return rpc.errors().exception(Kind.NOT_FOUND, "lease " + lease.hex() + " has expired", null);
     }
 
@@ -445,7 +445,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 timeout,
                 MAX_LEASE_RESPONSE_BYTES);
         if (response.getTTL() < 0) {
-            throw expired(lease);
+            throw leaseExpiredException(lease);
         }
         return new LeaseInfo(
                 new LeaseId(response.getID()),

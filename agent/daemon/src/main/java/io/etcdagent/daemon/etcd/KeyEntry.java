@@ -14,13 +14,13 @@ import io.etcd.jetcd.api.KeyValue;
 @SuppressWarnings("ArrayRecordComponent") // never compared, and the array is not shared
 public record KeyEntry(byte[] key, ByteString value, long createRevision, long modRevision, long version, long lease) {
 
-    static KeyEntry of(KeyValue key) {
+    static KeyEntry of(KeyValue keyValue) {
         return new KeyEntry(
-                key.getKey().toByteArray(),
-                key.getValue(),
-                key.getCreateRevision(),
-                key.getModRevision(),
-                key.getVersion(),
-                key.getLease());
+                keyValue.getKey().toByteArray(),
+                keyValue.getValue(),
+                keyValue.getCreateRevision(),
+                keyValue.getModRevision(),
+                keyValue.getVersion(),
+                keyValue.getLease());
     }
 }

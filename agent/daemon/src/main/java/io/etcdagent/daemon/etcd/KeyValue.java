@@ -7,12 +7,12 @@ package io.etcdagent.daemon.etcd;
  */
 public record KeyValue(String key, String value, long createRevision, long modRevision, long lease) {
 
-    static KeyValue of(io.etcd.jetcd.api.KeyValue key) {
+    static KeyValue of(io.etcd.jetcd.api.KeyValue keyValue) {
         return new KeyValue(
-                key.getKey().toStringUtf8(),
-                key.getValue().toStringUtf8(),
-                key.getCreateRevision(),
-                key.getModRevision(),
-                key.getLease());
+                keyValue.getKey().toStringUtf8(),
+                keyValue.getValue().toStringUtf8(),
+                keyValue.getCreateRevision(),
+                keyValue.getModRevision(),
+                keyValue.getLease());
     }
 }

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.etcd;
 import io.etcd.jetcd.api.HashKVResponse;
 
 /**
- * The hash of a member's keys up to a revision. Hashes are comparable only if both revisions are equal
+ * The hash of a member's keys up to a revision. Hashes are comparable only if their revisions and compact revisions match
  * (server/etcdserver/corrupt.go). For the exact revision of a compaction, etcd 3.5 and later may return a cached hash
  * with the previous compact revision, so callers should compare at a later revision.
  *

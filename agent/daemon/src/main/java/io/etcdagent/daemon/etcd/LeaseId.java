@@ -2,7 +2,7 @@ package io.etcdagent.daemon.etcd;
 
 import java.util.HexFormat;
 
-/** A lease ID, printed as 16 hexadecimal digits like etcdctl does. */
+/** A lease ID, printed as 16 hexadecimal digits as in etcdctl. */
 public record LeaseId(long value) {
 
     public String hex() {

@@ -33,8 +33,8 @@ public enum TlsFailure {
     private static final int MAX_CAUSES = 20;
 
     /** Classifies an exception by its cause chain. Returns empty if it is not a handshake failure. */
-    public static Optional<TlsFailure> of(Throwable e) {
-        List<Throwable> causes = Stream.iterate(e, Objects::nonNull, Throwable::getCause)
+    public static Optional<TlsFailure> of(Throwable error) {
+        List<Throwable> causes = Stream.iterate(error, Objects::nonNull, Throwable::getCause)
                 .limit(MAX_CAUSES)
                 .toList();
         if (contains(causes, CertificateExpiredException.class)

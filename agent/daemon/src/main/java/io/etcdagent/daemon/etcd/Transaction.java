@@ -16,10 +16,10 @@ public record Transaction(List<Comparison> comparisons, List<Write> writes) {
     /**
      * Compares the create or mod revision of a key for equality.
      *
-     * @param created true for the create revision, false for the mod revision
+     * @param byCreateRevision true for the create revision, false for the mod revision
      * @param revision the expected revision, or 0 if the key must not exist
      */
-    public record Comparison(String key, boolean created, long revision) {}
+    public record Comparison(String key, boolean byCreateRevision, long revision) {}
 
     /**
      * A put or delete.
@@ -78,7 +78,7 @@ public record Transaction(List<Comparison> comparisons, List<Write> writes) {
         Compare.Builder builder = Compare.newBuilder()
                 .setResult(Compare.CompareResult.EQUAL)
                 .setKey(ByteString.copyFromUtf8(comparison.key()));
-        return comparison.created()
+        return comparison.byCreateRevision()
                 ? builder.setTarget(Compare.CompareTarget.CREATE)
                         .setCreateRevision(comparison.revision())
                         .build()

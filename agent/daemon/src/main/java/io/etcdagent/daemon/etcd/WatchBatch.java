@@ -20,7 +20,7 @@ public final class WatchBatch {
     private boolean hasChanges;
 
     private boolean deleted;
-    private KeyEntry key = KeyEntry.of(KeyValue.getDefaultInstance());
+    private KeyEntry entry = KeyEntry.of(KeyValue.getDefaultInstance());
 
     /** Parses a serialized {@code WatchResponse} and takes ownership of the array. */
     WatchBatch(byte[] response) throws IOException {
@@ -50,7 +50,7 @@ public final class WatchBatch {
                 if (WireFormat.getTagFieldNumber(tag) == WatchResponse.EVENTS_FIELD_NUMBER) {
                     Event event = input.readMessage(Event.parser(), ExtensionRegistryLite.getEmptyRegistry());
                     deleted = event.getType() == Event.EventType.DELETE;
-                    key = KeyEntry.of(event.getKv());
+                    entry = KeyEntry.of(event.getKv());
                     return true;
                 }
                 input.skipField(tag);
@@ -66,8 +66,8 @@ public final class WatchBatch {
         return deleted;
     }
 
-    public KeyEntry key() {
-        return key;
+    public KeyEntry entry() {
+        return entry;
     }
 
     boolean hasChanges() {

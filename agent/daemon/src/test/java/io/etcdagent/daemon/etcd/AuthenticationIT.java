@@ -33,10 +33,10 @@ class AuthenticationIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final String KEY = "/etcd-agent/disruption";
 
+    private static final List<String> AS_ROOT = List.of("--user=root:root-password");
+
     @TempDir
     private Path directory;
-
-    private static final List<String> AS_ROOT = List.of("--user=root:top");
 
     private static LocalCluster cluster;
 
@@ -62,9 +62,9 @@ class AuthenticationIT {
         cluster.awaitHealthy(TIMEOUT);
     }
 
-    /** Creates the user root with the password "top" and enables authentication. */
+    /** Creates the user root with the password "root-password" and enables authentication. */
     private static void enableAuthentication(EtcdProcess member, List<String> options) {
-        etcdctl(member, options, "user", "add", "root:top");
+        etcdctl(member, options, "user", "add", "root:root-password");
         etcdctl(member, options, "user", "grant-role", "root", "root");
         etcdctl(member, options, "auth", "enable");
     }
@@ -166,8 +166,8 @@ class AuthenticationIT {
     @Test
     void callAndWatch_tokenLostInRestart_logInAgain() throws Exception {
         RecordingWatchListener oldWatch = new RecordingWatchListener();
-        try (TestConnections watchConnections = TestConnections.plain(login("root", "top"));
-                TestConnections callConnections = TestConnections.plain(login("root", "top"))) {
+        try (TestConnections watchConnections = TestConnections.plain(login("root", "root-password"));
+                TestConnections callConnections = TestConnections.plain(login("root", "root-password"))) {
             callConnections.to(member()).get(KEY, TIMEOUT);
             EtcdConnection connection = watchConnections.to(member());
             connection.get(KEY, TIMEOUT);
@@ -198,19 +198,19 @@ class AuthenticationIT {
 
     @Test
     void call_wrongPassword_namesPasswordFile() throws Exception {
-        EtcdLogin wrongLogin = login("root", "bottom");
+        EtcdLogin wrongLogin = login("root", "wrong-password");
         try (TestConnections root = TestConnections.plain(wrongLogin)) {
             String message = assertDenied(root.to(member())).getMessage();
             assertTrue(message.contains("The password in " + wrongLogin.passwordFile() + " is wrong for"), message);
             // The password file is read for each login.
-            login("root", "top");
+            login("root", "root-password");
             root.to(member()).get(KEY, TIMEOUT);
         }
     }
 
     @Test
     void login_worldReadablePasswordFile_isRejected() throws Exception {
-        EtcdLogin exposedLogin = login("root", "top");
+        EtcdLogin exposedLogin = login("root", "root-password");
         Files.setPosixFilePermissions(exposedLogin.passwordFile(), PosixFilePermissions.fromString("rw-r--r--"));
         try (TestConnections root = TestConnections.plain(exposedLogin)) {
             String message = assertDenied(root.to(member())).getMessage();
@@ -251,9 +251,9 @@ class AuthenticationIT {
         }
     }
 
-    private static void renew(TlsFiles files, IssuedCertificate issued, AtomicLong clock) throws IOException {
-        Files.write(files.cert().orElseThrow(), Files.readAllBytes(issued.certificate()));
-        Files.write(files.key().orElseThrow(), Files.readAllBytes(issued.key()));
+    private static void renew(TlsFiles files, IssuedCertificate certificate, AtomicLong clock) throws IOException {
+        Files.write(files.cert().orElseThrow(), Files.readAllBytes(certificate.certificate()));
+        Files.write(files.key().orElseThrow(), Files.readAllBytes(certificate.key()));
         clock.addAndGet(Duration.ofSeconds(2).toNanos());
     }
 }

@@ -68,7 +68,7 @@ class ClientTlsTest {
 
     @Test
     void createContext_certificateAndKeyInOneFile_isSupported() throws Exception {
-        Path combined = write("both.pem", Files.readString(client.key()) + Files.readString(client.certificate()));
+        Path combined = write("combined.pem", Files.readString(client.key()) + Files.readString(client.certificate()));
         assertTrue(
                 ClientTls.createContext(new TlsFiles(certificates.ca(), Optional.of(combined), Optional.of(combined)))
                         .isClient());
@@ -80,7 +80,7 @@ class ClientTlsTest {
         assertRejected(directory, client.key(), directory + ": read failed: ");
         Path empty = write("empty.pem", "");
         assertRejected(empty, client.key(), empty + ": no PEM certificate found");
-        Path truncated = write("cut.pem", certificate.substring(0, certificate.length() / 2));
+        Path truncated = write("truncated.pem", certificate.substring(0, certificate.length() / 2));
         assertRejected(truncated, client.key(), truncated + ": invalid PEM certificate: ");
     }
 
@@ -98,8 +98,8 @@ class ClientTlsTest {
                     "-----BEGIN " + kind + "PRIVATE KEY-----\nMIIB\n-----END " + kind + "PRIVATE KEY-----\n");
             assertRejected(certificates.ca(), garbled, garbled + ": invalid private key");
         }
-        Path pkcs8 = directory.resolve("modern.pem");
-        Path legacy = directory.resolve("old.pem");
+        Path pkcs8 = directory.resolve("pkcs8.pem");
+        Path legacy = directory.resolve("legacy.pem");
         String keyPath = client.key().toString();
         openssl("pkcs8", "-topk8", "-in", keyPath, "-passout", "pass:x", "-out", pkcs8.toString());
         openssl("ec", "-in", keyPath, "-aes128", "-passout", "pass:x", "-out", legacy.toString());

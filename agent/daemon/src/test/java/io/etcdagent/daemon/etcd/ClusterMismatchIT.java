@@ -28,24 +28,25 @@ class ClusterMismatchIT {
 
     @Test
     void commit_addressReusedByAnotherCluster_skipsThatMember(LocalCluster cluster) throws Exception {
-        EtcdProcess replaced = cluster.followers().get(0);
+        EtcdProcess replacedMember = cluster.followers().get(0);
         EtcdProcess leader = cluster.leader();
-        Transaction write = Transaction.begin().put("/foreign/a", "1");
+        Transaction write = Transaction.begin().put("/mismatch/a", "1");
         try (TestConnections connections = TestConnections.plain()) {
-            ClusterId clusterId = connections.to(replaced).status(TIMEOUT).clusterId();
-            EtcdFailover singleMember = failover(connections, clusterId, List.of(replaced));
-            singleMember.commit(Transaction.begin().put("/foreign/before", "1"), TIMEOUT);
-            replaced.stop();
-            try (UnrelatedCluster otherCluster = UnrelatedCluster.startAtAddressOf(replaced, directory)) {
+            ClusterId clusterId = connections.to(replacedMember).status(TIMEOUT).clusterId();
+            EtcdFailover singleMember = failover(connections, clusterId, List.of(replacedMember));
+            singleMember.commit(Transaction.begin().put("/mismatch/before", "1"), TIMEOUT);
+            replacedMember.stop();
+            try (UnrelatedCluster otherCluster = UnrelatedCluster.startAtAddressOf(replacedMember, directory)) {
                 EtcdException e = assertThrows(EtcdException.class, () -> singleMember.commit(write, TIMEOUT));
                 assertEquals(EtcdException.Kind.REFUSED, e.kind());
                 assertEquals(
                         "cluster ID mismatch: expected " + clusterId.hex() + ", found "
-                                + otherCluster.clusterId().hex() + " (" + replaced.clientUrl() + ")",
+                                + otherCluster.clusterId().hex() + " (" + replacedMember.clientUrl() + ")",
                         e.getMessage());
-                failover(connections, clusterId, List.of(replaced, leader)).commit(write, TIMEOUT);
-                assertTrue(connections.to(leader).get("/foreign/a", TIMEOUT).isPresent());
-                assertEquals(List.of(), connections.to(replaced).list("/foreign/", TIMEOUT));
+                failover(connections, clusterId, List.of(replacedMember, leader))
+                        .commit(write, TIMEOUT);
+                assertTrue(connections.to(leader).get("/mismatch/a", TIMEOUT).isPresent());
+                assertEquals(List.of(), connections.to(replacedMember).list("/mismatch/", TIMEOUT));
             }
         }
     }

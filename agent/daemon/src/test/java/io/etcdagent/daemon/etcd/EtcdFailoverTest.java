@@ -39,15 +39,15 @@ class EtcdFailoverTest {
     private static List<URI> endpointsTried(EtcdException failure) {
         EtcdFailover failover =
                 new EtcdFailover(() -> MEMBERS.stream().map(connections::get).toList(), TIMEOUT, System::nanoTime);
-        List<URI> tried = new ArrayList<>();
+        List<URI> attemptedEndpoints = new ArrayList<>();
         EtcdException thrown = assertThrows(
                 EtcdException.class,
                 () -> failover.call(TIMEOUT, (member, timeout) -> {
-                    tried.add(member.endpoint());
+                    attemptedEndpoints.add(member.endpoint());
                     throw failure;
                 }));
         assertSame(failure, thrown);
-        return tried;
+        return attemptedEndpoints;
     }
 
     private static EtcdException failure(Kind kind, String errorText) {
@@ -64,8 +64,8 @@ class EtcdFailoverTest {
         "COMPACTED, 1",
         "NO_SPACE, 1",
     })
-    void call_clusterWideErrorKind_doesNotFailOver(Kind kind, int tried) {
-        assertEquals(MEMBERS.subList(0, tried), endpointsTried(failure(kind, "injected error")));
+    void call_clusterWideErrorKind_doesNotFailOver(Kind kind, int expectedAttempts) {
+        assertEquals(MEMBERS.subList(0, expectedAttempts), endpointsTried(failure(kind, "injected error")));
     }
 
     @ParameterizedTest
@@ -79,22 +79,22 @@ class EtcdFailoverTest {
         "re-configuration failed due to not enough started members, 2",
         "mvcc: required revision is a future revision, 2",
     })
-    void call_refused_failsOverOnlyForMemberSpecificErrors(String errorText, int tried) {
-        EtcdException refused = failure(Kind.REFUSED, "adding a member was refused: etcdserver: " + errorText);
-        assertEquals(MEMBERS.subList(0, tried), endpointsTried(refused));
+    void call_refused_failsOverOnlyForMemberSpecificErrors(String errorText, int expectedAttempts) {
+        EtcdException error = failure(Kind.REFUSED, "adding a member was refused: etcdserver: " + errorText);
+        assertEquals(MEMBERS.subList(0, expectedAttempts), endpointsTried(error));
     }
 
     @Test
     void call_noMembersOrUnknownCluster_fails() {
         EtcdFailover noMembers = new EtcdFailover(List::of, TIMEOUT, System::nanoTime);
-        EtcdException unreachable = assertThrows(EtcdException.class, () -> noMembers.get("/a", TIMEOUT));
-        assertEquals(Kind.UNREACHABLE, unreachable.kind());
+        EtcdException noMembersError = assertThrows(EtcdException.class, () -> noMembers.get("/a", TIMEOUT));
+        assertEquals(Kind.UNREACHABLE, noMembersError.kind());
         EtcdFailover unknownCluster = new EtcdFailover(
                 () -> MEMBERS.stream().map(connections::get).toList(),
                 TIMEOUT,
                 System::nanoTime,
                 () -> Optional.empty());
-        EtcdException refused = assertThrows(EtcdException.class, () -> unknownCluster.get("/a", TIMEOUT));
-        assertTrue(refused.getMessage().contains("cluster ID has not been determined"), refused.getMessage());
+        EtcdException error = assertThrows(EtcdException.class, () -> unknownCluster.get("/a", TIMEOUT));
+        assertTrue(error.getMessage().contains("cluster ID has not been determined"), error.getMessage());
     }
 }

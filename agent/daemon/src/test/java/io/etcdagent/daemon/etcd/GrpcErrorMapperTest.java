@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Uses the error strings from etcd's api/v3rpc/rpctypes/error.go, most of which are hard to trigger for real. */
+/** Uses the error strings from etcd's api/v3rpc/rpctypes/error.go, most of which are hard to reproduce. */
 class GrpcErrorMapperTest {
 
     private static final Duration TIMEOUT = Duration.ofMillis(1500);

@@ -29,8 +29,8 @@ class GrpcEtcdConnectionIT {
     private final LocalCluster cluster;
     private final TestConnections connections = TestConnections.plain();
 
-    GrpcEtcdConnectionIT(LocalCluster shared) {
-        cluster = shared;
+    GrpcEtcdConnectionIT(LocalCluster cluster) {
+        this.cluster = cluster;
     }
 
     @AfterEach
@@ -179,7 +179,7 @@ class GrpcEtcdConnectionIT {
 
     @Test
     void commit_refused_reportsEndpointActionAndCause() {
-        Transaction duplicatePut = Transaction.begin().put("/twice", "1").put("/twice", "2");
+        Transaction duplicatePut = Transaction.begin().put("/duplicate", "1").put("/duplicate", "2");
         EtcdException e = assertThrows(EtcdException.class, () -> connection().commit(duplicatePut, TIMEOUT));
         assertEquals(Kind.REFUSED, e.kind());
         assertEquals(

@@ -39,13 +39,13 @@ class MembershipIT {
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--strict-reconfig-check=false"));
                 TestConnections connections = TestConnections.plain()) {
             EtcdConnection connection = connections.to(cluster.member(0));
-            EtcdProcess joining = cluster.addMember();
-            Member added = connection.addMember(List.of(joining.peerUrl()), true, TIMEOUT);
-            MemberId learner = added.id();
-            assertTrue(added.learner());
-            assertFalse(added.isStarted());
-            assertEquals(List.of(joining.peerUrl()), added.peerUrls());
-            assertEquals(Optional.of(added), connection.members(TIMEOUT).find(learner));
+            EtcdProcess newMember = cluster.addMember();
+            Member addedMember = connection.addMember(List.of(newMember.peerUrl()), true, TIMEOUT);
+            MemberId learner = addedMember.id();
+            assertTrue(addedMember.learner());
+            assertFalse(addedMember.isStarted());
+            assertEquals(List.of(newMember.peerUrl()), addedMember.peerUrls());
+            assertEquals(Optional.of(addedMember), connection.members(TIMEOUT).find(learner));
 
             assertEquals(
                     "can only promote a learner member which is in sync with leader",
@@ -54,19 +54,19 @@ class MembershipIT {
             Await.until(
                     "etcd rejects the duplicate peer URL",
                     TIMEOUT,
-                    () -> errorText(() -> connection.addMember(List.of(joining.peerUrl()), true, TIMEOUT)),
+                    () -> errorText(() -> connection.addMember(List.of(newMember.peerUrl()), true, TIMEOUT)),
                     "Peer URLs already exists"::equals);
             assertEquals(
                     "too many learner members in cluster",
                     errorText(() -> connection.addMember(UNUSED_PEER_URLS, true, TIMEOUT)));
 
-            joining.start();
-            MemberList promoted = Await.until(
+            newMember.start();
+            MemberList membersAfterPromotion = Await.until(
                     "the learner is in sync",
                     TIMEOUT.multipliedBy(2),
                     () -> connection.promoteMember(learner, TIMEOUT),
                     ignored -> true);
-            assertEquals(2, promoted.voters().size());
+            assertEquals(2, membersAfterPromotion.voters().size());
             assertEquals(
                     "can only promote a learner member", errorText(() -> connection.promoteMember(learner, TIMEOUT)));
             cluster.awaitHealthy(TIMEOUT);

@@ -95,26 +95,27 @@ class TlsIT {
         assertContains(
                 "server certificate does not match the host name",
                 unreachableMessage(TestConnections.tls(files(ca(), client)), member.clientUrl()));
-        IOException refused = assertThrows(IOException.class, () -> metrics(files(ca(), client)));
-        assertContains(member.clientUrl().getHost(), String.valueOf(refused.getMessage()));
+        IOException error = assertThrows(IOException.class, () -> fetchMetrics(files(ca(), client)));
+        assertContains(member.clientUrl().getHost(), String.valueOf(error.getMessage()));
         cluster.certificates().issue(member.name(), List.of(address));
     }
 
     @Test
     void status_missingOrExpiredClientCertificate_isRejected() throws Exception {
         TlsFiles noCertificate = new TlsFiles(ca(), Optional.empty(), Optional.empty());
-        TlsFiles expired = files(ca(), cluster.certificates().issueExpired("expired", List.of("DNS:expired")));
-        for (TlsFiles refused : List.of(noCertificate, expired)) {
+        TlsFiles expiredCertificate =
+                files(ca(), cluster.certificates().issueExpired("expired", List.of("DNS:expired")));
+        for (TlsFiles invalidFiles : List.of(noCertificate, expiredCertificate)) {
             assertContains(
                     "server rejected the client certificate",
-                    unreachableMessage(TestConnections.tls(refused), member.clientUrl()));
+                    unreachableMessage(TestConnections.tls(invalidFiles), member.clientUrl()));
         }
-        assertThrows(IOException.class, () -> metrics(noCertificate));
-        assertEquals(200, metrics(files(ca(), client)).status());
+        assertThrows(IOException.class, () -> fetchMetrics(noCertificate));
+        assertEquals(200, fetchMetrics(files(ca(), client)).status());
     }
 
     /** Fetches /metrics over HTTPS. */
-    private static EtcdHttp.Response metrics(TlsFiles files) throws IOException {
+    private static EtcdHttp.Response fetchMetrics(TlsFiles files) throws IOException {
         return new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime)
                 .get(member.clientUrl(), "/metrics", TIMEOUT);
     }
@@ -130,23 +131,23 @@ class TlsIT {
         try (TestConnections connections = TestConnections.tls(tls, files.cert())) {
             connections.to(member).watch("/renewed/", watch);
             watch.awaitStart();
-            IssuedCertificate next = cluster.certificates().issue("next", List.of("DNS:next"));
-            renew(certificate, next.certificate());
-            statusAfterReloadInterval(connections);
+            IssuedCertificate newClient = cluster.certificates().issue("next", List.of("DNS:next"));
+            renew(certificate, newClient.certificate());
+            advanceClockAndCallStatus(connections);
             assertEquals(
                     Optional.of(key + ": private key does not match the certificate in " + certificate), tls.error());
-            renew(key, next.key());
-            statusAfterReloadInterval(connections);
+            renew(key, newClient.key());
+            advanceClockAndCallStatus(connections);
             assertEquals(Optional.empty(), tls.error());
 
             // etcd reloads its certificate for each handshake, but loads its trusted CAs only at startup.
             List<String> names = List.of("IP:" + member.clientUrl().getHost());
-            TestCertificates renewed = TestCertificates.create(directory.resolve("renewed"));
-            IssuedCertificate server = renewed.issue(member.name(), names);
+            TestCertificates newCa = TestCertificates.create(directory.resolve("renewed"));
+            IssuedCertificate server = newCa.issue(member.name(), names);
             renew(ca().resolveSibling(member.name() + ".pem"), server.certificate());
             renew(ca().resolveSibling(member.name() + "-key.pem"), server.key());
-            renew(files.ca(), renewed.ca());
-            statusAfterReloadInterval(connections);
+            renew(files.ca(), newCa.ca());
+            advanceClockAndCallStatus(connections);
 
             connections.to(member).commit(Transaction.begin().put("/renewed/a", "1"), TIMEOUT);
             watch.awaitChanges(1);
@@ -161,7 +162,7 @@ class TlsIT {
     }
 
     /** Advances the clock past the reload check interval, then makes a call. */
-    private void statusAfterReloadInterval(TestConnections connections) throws EtcdException {
+    private void advanceClockAndCallStatus(TestConnections connections) throws EtcdException {
         clock.addAndGet(Duration.ofSeconds(2).toNanos());
         connections.to(member).status(TIMEOUT);
     }

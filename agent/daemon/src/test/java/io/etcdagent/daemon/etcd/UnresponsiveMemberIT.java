@@ -43,8 +43,8 @@ class UnresponsiveMemberIT {
     }
 
     @BeforeEach
-    void start(LocalCluster breakable) {
-        cluster = breakable;
+    void start(LocalCluster cluster) {
+        this.cluster = cluster;
         connections = TestConnections.plain();
     }
 
@@ -56,10 +56,10 @@ class UnresponsiveMemberIT {
     @Test
     void allCalls_frozenMember_timeOut() throws EtcdException {
         // Use a private cluster: the member may still apply these calls if it is resumed.
-        try (LocalCluster single = LocalCluster.plain(1)) {
-            EtcdConnection connection = connections.to(single.member(0));
+        try (LocalCluster privateCluster = LocalCluster.plain(1)) {
+            EtcdConnection connection = connections.to(privateCluster.member(0));
             LeaseId lease = connection.grantLease(Duration.ofSeconds(60), TIMEOUT);
-            single.member(0).pause();
+            privateCluster.member(0).pause();
             assertAllCallsTimeOut(connection, lease);
         }
     }

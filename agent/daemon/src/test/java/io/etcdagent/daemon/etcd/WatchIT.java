@@ -30,8 +30,8 @@ class WatchIT {
     private final RecordingWatchListener listener = new RecordingWatchListener();
 
     @BeforeEach
-    void open(LocalCluster breakable) {
-        cluster = breakable;
+    void open(LocalCluster cluster) {
+        this.cluster = cluster;
         connections = TestConnections.plain();
     }
 
@@ -49,7 +49,7 @@ class WatchIT {
 
     private static void awaitWatchers(EtcdProcess member, int count) {
         Await.until(
-                "watchers at " + member,
+                "watchers on " + member,
                 TIMEOUT,
                 () -> member.metric("etcd_debugging_mvcc_watcher_total", ""),
                 watchers -> watchers == count);
@@ -59,7 +59,7 @@ class WatchIT {
     void watch_reportsChangesUnderPrefix() throws EtcdException {
         connections.to(cluster.member(0)).watch(PREFIX, listener);
         listener.awaitStart();
-        write("/elsewhere");
+        write("/unwatched");
         write(PREFIX + "a");
         listener.awaitChanges(1);
         connections.to(cluster.member(1)).commit(Transaction.begin().delete(PREFIX + "a"), TIMEOUT);

@@ -314,12 +314,13 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public Optional<KeyPage> page(PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller) {
+    public Optional<KeyPage> readPage(
+            PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller) {
         throw notSimulated();
     }
 
     @Override
-    public WatchStream changes(byte[] prefix, long fromRevision, Duration timeout) {
+    public WatchStream openWatchStream(byte[] prefix, long fromRevision, Duration timeout) {
         throw notSimulated();
     }
 

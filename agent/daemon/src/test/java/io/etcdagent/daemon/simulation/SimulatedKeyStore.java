@@ -81,7 +81,7 @@ final class SimulatedKeyStore {
 
     private boolean matches(Comparison comparison) {
         long actual = get(comparison.key())
-                .map(key -> comparison.created() ? key.createRevision() : key.modRevision())
+                .map(key -> comparison.byCreateRevision() ? key.createRevision() : key.modRevision())
                 .orElse(0L);
         return actual == comparison.revision();
     }

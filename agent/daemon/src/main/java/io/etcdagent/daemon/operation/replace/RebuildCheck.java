@@ -243,7 +243,7 @@ public final class RebuildCheck {
         try {
             return connections
                     .get(member.endpoint().orElseThrow())
-                    .page(
+                    .readPage(
                             new PageRequest(key, new byte[0], 1, 0, true, true),
                             MAX_PAGE_BYTES,
                             CALL_TIMEOUT,
