@@ -241,7 +241,7 @@ final class RecoverIT {
         Commands.run(List.of(
                 "sh",
                 "-c",
-                "setsid env -i $(cat $1.env) RUN_BY_ETCD_AGENT_IN=$2 $1 >> $1.log 2>&1 &",
+                "setsid env -i $(cat $1.env) AGENT_UNIT_STATE_DIR=$2 $1 >> $1.log 2>&1 &",
                 "sh",
                 target.dataDirectory().resolveSibling("etcd").toString(),
                 target.stateDirectory().toRealPath().toString()));

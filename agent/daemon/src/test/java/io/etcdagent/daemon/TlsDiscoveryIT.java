@@ -90,7 +90,7 @@ class TlsDiscoveryIT {
 
     /** Finds the agent's etcd process by the marker in its environment. */
     private Optional<ProcessHandle> etcd() {
-        String marker = "RUN_BY_ETCD_AGENT_IN=" + stateDirectory;
+        String marker = "AGENT_UNIT_STATE_DIR=" + stateDirectory;
         return ProcessHandle.allProcesses()
                 .filter(process -> {
                     try {

@@ -10,8 +10,8 @@ import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * Validates the hook executables in a directory. Hooks run as root at the request of API clients, so only root may be
- * able to modify them.
+ * Validates the hook executables in a directory. Hooks run as root at the request of API clients, so they must be
+ * writable only by root.
  *
  * @param allowedOwners the UIDs that may own the directory and its files
  */

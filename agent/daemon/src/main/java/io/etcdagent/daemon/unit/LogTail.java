@@ -12,7 +12,7 @@ import java.util.List;
 /** Reads the last lines of a log file of any size. */
 public final class LogTail {
 
-    private static final int BYTES_PER_LINE = 1 << 10;
+    private static final int ESTIMATED_BYTES_PER_LINE = 1 << 10;
     private static final int MIN_BYTES = 64 << 10;
     private static final int MAX_BYTES = 4 << 20;
 
@@ -25,7 +25,7 @@ public final class LogTail {
     public static List<String> read(Path file, int maxLines) throws IOException {
         try (FileChannel channel = FileChannel.open(file, StandardOpenOption.READ)) {
             long size = channel.size();
-            long readLimit = Math.min(MAX_BYTES, Math.max(MIN_BYTES, (long) BYTES_PER_LINE * maxLines));
+            long readLimit = Math.min(MAX_BYTES, Math.max(MIN_BYTES, (long) ESTIMATED_BYTES_PER_LINE * maxLines));
             ByteBuffer tail = ByteBuffer.allocate((int) Math.min(size, readLimit));
             while (tail.hasRemaining() && channel.read(tail, size - tail.remaining()) >= 0) {
                 // Read until the buffer is full, or until EOF if the file was truncated concurrently.

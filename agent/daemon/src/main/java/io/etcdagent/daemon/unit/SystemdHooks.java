@@ -259,14 +259,16 @@ public final class SystemdHooks implements Hooks {
                 case RUNNING -> Optional.empty();
                 case SUCCEEDED -> Optional.of(new HookResult(true, "exit status 0"));
                 case FAILED ->
-                    Optional.of(failed(describeFailure(properties.get("Result"), properties.get("ExecMainStatus"))));
+                    Optional.of(
+                            failureResult(describeFailure(properties.get("Result"), properties.get("ExecMainStatus"))));
                 case IDLE ->
-                    Optional.of(failed("result unknown: systemd has no record of it. The hook was stopped, the host"
-                            + " rebooted, or the unit lacks RemainAfterExit=yes"));
+                    Optional.of(
+                            failureResult("result unknown: systemd has no record of it. The hook was stopped, the host"
+                                    + " rebooted, or the unit lacks RemainAfterExit=yes"));
             };
         }
 
-        private HookResult failed(String message) {
+        private HookResult failureResult(String message) {
             return new HookResult(false, message + " (output: 'journalctl -u " + unit + "')");
         }
 

@@ -40,15 +40,15 @@ public final class SystemdUnit implements EtcdUnit {
             "ControlGroup");
 
     /** systemctl's timestamp format in the C locale and UTC. Unix timestamps would require systemd 247. */
-    private static final DateTimeFormatter TIMESTAMP = DateTimeFormatter.ofPattern(
+    private static final DateTimeFormatter TIMESTAMP_FORMAT = DateTimeFormatter.ofPattern(
                     "EEE yyyy-MM-dd HH:mm:ss 'UTC'", Locale.ENGLISH)
             .withZone(ZoneOffset.UTC);
 
-    private static final Pattern STARTING = Pattern.compile("Starting .*\\.\\.\\.");
-    private static final Pattern STARTED = Pattern.compile("Started .*\\.");
+    private static final Pattern STARTING_PATTERN = Pattern.compile("Starting .*\\.\\.\\.");
+    private static final Pattern STARTED_PATTERN = Pattern.compile("Started .*\\.");
 
     /** systemd's messages about a unit that are not prefixed with the unit name (src/core/job.c). */
-    private static final Pattern SYSTEMD_MESSAGE =
+    private static final Pattern SYSTEMD_MESSAGE_PATTERN =
             Pattern.compile("(?:Starting|Started|Stopped|Stopping|Failed to start) .*\\.");
 
     private final UnitName unit;
@@ -151,7 +151,7 @@ public final class SystemdUnit implements EtcdUnit {
         try {
             return time.isEmpty() || "n/a".equals(time)
                     ? Optional.empty()
-                    : Optional.of(TIMESTAMP.parse(time, Instant::from));
+                    : Optional.of(TIMESTAMP_FORMAT.parse(time, Instant::from));
         } catch (DateTimeParseException e) {
             throw parseError(properties, "StateChangeTimestamp", e);
         }
@@ -238,16 +238,16 @@ public final class SystemdUnit implements EtcdUnit {
         if (state.invocationId().isEmpty()) {
             // systemd discards the invocation ID of a stopped unit. Type=simple units log only "Started".
             List<String> tail = logTail(maxLines);
-            List<String> latest = linesSinceLastStart(tail, STARTING);
-            latest = latest.isEmpty() ? linesSinceLastStart(tail, STARTED) : latest;
-            return latest.isEmpty() ? tail : latest;
+            List<String> latestLines = linesSinceLastStart(tail, STARTING_PATTERN);
+            latestLines = latestLines.isEmpty() ? linesSinceLastStart(tail, STARTED_PATTERN) : latestLines;
+            return latestLines.isEmpty() ? tail : latestLines;
         }
         List<String> taggedLines = invocationLog(state.invocationId().get(), maxLines);
         if (!state.isDown()) {
             return taggedLines;
         }
         // journald may fail to attribute the lines of a short-lived process to its invocation.
-        List<String> linesSinceStart = linesSinceLastStart(logTail(maxLines), STARTING);
+        List<String> linesSinceStart = linesSinceLastStart(logTail(maxLines), STARTING_PATTERN);
         return linesSinceStart.size() > taggedLines.size() ? linesSinceStart : taggedLines;
     }
 
@@ -272,7 +272,8 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     private boolean isFromSystemd(String line) {
-        return line.startsWith(unit + ": ") || SYSTEMD_MESSAGE.matcher(line).matches();
+        return line.startsWith(unit + ": ")
+                || SYSTEMD_MESSAGE_PATTERN.matcher(line).matches();
     }
 
     /** {@inheritDoc} Includes every file named on the command line, such as a config file. */
@@ -308,8 +309,8 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     /**
-     * Installing the agent after etcd has failed adds these files. They do not affect etcd, and must not be mistaken
-     * for a configuration change.
+     * Returns whether the agent's package added the file. Such a file does not affect etcd, and must not be mistaken
+     * for a configuration change if the agent is installed after etcd has failed.
      */
     private static boolean isInstalledByAgent(Path file) {
         return file.endsWith("etcd-agent.conf")

@@ -33,7 +33,7 @@ public final class ChildProcessHooks implements Hooks {
             Path state = Files.createDirectories(stateDirectory).toRealPath();
             int uid = ReadAccess.effectiveUid();
             this.hookDirectory = new HookDirectory(directory.toAbsolutePath(), uid == 0 ? Set.of(0) : Set.of(0, uid));
-            this.processes = new DetachedProcesses("the hook", "HOOK_BY_ETCD_AGENT_IN", state);
+            this.processes = new DetachedProcesses("the hook", "AGENT_HOOK_STATE_DIR", state);
             this.output = state.resolve("hook.output");
         } catch (IOException e) {
             throw new UnitException("Cannot use the state directory " + stateDirectory + ": " + e, e);

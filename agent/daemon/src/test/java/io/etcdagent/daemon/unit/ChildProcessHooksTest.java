@@ -72,7 +72,10 @@ class ChildProcessHooksTest {
 
         assertFalse(result.succeeded());
         assertTrue(result.message().startsWith(expectedPrefix), result.message());
-        assertTrue(result.message().contains(state().resolve("hook.output").toString()), result.message());
+        assertTrue(
+                result.message()
+                        .contains(stateDirectory().resolve("hook.output").toString()),
+                result.message());
     }
 
     @Test
@@ -102,7 +105,8 @@ class ChildProcessHooksTest {
 
         assertEquals("1", lines.get(0));
         assertTrue(lines.size() < 20_000, lines.size() + " lines");
-        assertEquals(lines.size() + 1, Integer.parseInt(hook.readNewLines().get(0)), "whole lines, none left out");
+        assertEquals(
+                lines.size() + 1, Integer.parseInt(hook.readNewLines().get(0)), "lines must not be split or skipped");
     }
 
     @Test
@@ -119,16 +123,16 @@ class ChildProcessHooksTest {
     void findRunning_afterAgentRestart_findsHookButNotExitStatus() throws Exception {
         scripts.add(
                 "upgrade",
-                "echo started; touch " + scripts.markerFile("runs") + "\n" + scripts.awaitMarkerCommand("go")
+                "echo started; touch " + scripts.markerFile("started") + "\n" + scripts.awaitMarkerCommand("go")
                         + "\nexit 7");
         hooks().start("upgrade");
-        Await.until("the hook starts", TIMEOUT, () -> Files.exists(scripts.markerFile("runs")));
+        Await.until("the hook starts", TIMEOUT, () -> Files.exists(scripts.markerFile("started")));
 
-        RunningHook recovered = hooks().findRunning("upgrade").orElseThrow();
-        assertEquals(Optional.empty(), recovered.result());
-        assertEquals(List.of("started"), recovered.readNewLines());
+        RunningHook recoveredHook = hooks().findRunning("upgrade").orElseThrow();
+        assertEquals(Optional.empty(), recoveredHook.result());
+        assertEquals(List.of("started"), recoveredHook.readNewLines());
         Files.createFile(scripts.markerFile("go"));
-        HookResult result = awaitResult(recovered);
+        HookResult result = awaitResult(recoveredHook);
         assertFalse(result.succeeded(), "only the parent process gets the exit status");
         assertTrue(result.message().startsWith("exit status unknown"), result.message());
         assertEquals(Optional.empty(), hooks().findRunning("upgrade").map(RunningHook::name));
@@ -178,13 +182,14 @@ class ChildProcessHooksTest {
         return new ChildProcessHooks(scripts.directory(), directory.resolve("state"));
     }
 
-    private Path state() throws IOException {
+    private Path stateDirectory() throws IOException {
         return directory.resolve("state").toRealPath();
     }
 
     private List<ProcessRef> processes() throws IOException {
-        Path state = Files.createDirectories(directory.resolve("state")).toRealPath();
-        return new DetachedProcesses("the hook", "HOOK_BY_ETCD_AGENT_IN", state).findRunning();
+        Path stateDirectory =
+                Files.createDirectories(directory.resolve("state")).toRealPath();
+        return new DetachedProcesses("the hook", "AGENT_HOOK_STATE_DIR", stateDirectory).findRunning();
     }
 
     private static HookResult awaitResult(RunningHook hook) {

@@ -42,7 +42,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     private volatile Optional<ProcessRef> process;
 
     /** Whether a stop of that process was requested. */
-    private volatile boolean stopped;
+    private volatile boolean stopRequested;
 
     /**
      * Creates the unit, adopting an etcd that is already running.
@@ -59,7 +59,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         try {
             this.stateDirectory = Files.createDirectories(stateDirectory).toRealPath();
             // Not prefixed with ETCD_, because etcd warns about unknown variables with that prefix.
-            this.processes = new DetachedProcesses("etcd", "RUN_BY_ETCD_AGENT_IN", this.stateDirectory);
+            this.processes = new DetachedProcesses("etcd", "AGENT_UNIT_STATE_DIR", this.stateDirectory);
             this.process = findRunning();
             Path joinFile = joinFile(this.stateDirectory);
             if (!Files.exists(joinFile)) {
@@ -118,8 +118,8 @@ public final class ChildProcessUnit implements EtcdUnit {
         try {
             if (latest.isRunning()) {
                 return new UnitState(
-                        stopped ? ActiveState.DEACTIVATING : ActiveState.ACTIVE,
-                        stopped ? "stop-sigterm" : "running",
+                        stopRequested ? ActiveState.DEACTIVATING : ActiveState.ACTIVE,
+                        stopRequested ? "stop-sigterm" : "running",
                         invocation,
                         ProcessHandle.of(latest.pid())
                                 .flatMap(process -> process.info().startInstant()),
@@ -132,7 +132,7 @@ public final class ChildProcessUnit implements EtcdUnit {
             throw new UnitException("Cannot list processes: " + e.getMessage(), e);
         }
         int exitStatus = latest.exitStatus().orElse(-1);
-        if (stopped || exitStatus == 0) {
+        if (stopRequested || exitStatus == 0) {
             return new UnitState(ActiveState.INACTIVE, "dead", invocation, Optional.empty(), 0, "success", 0, 0);
         }
         String result = exitStatus < 0 ? "exit-status-unknown" : exitStatus > 128 ? "signal" : "exit-code";
@@ -144,7 +144,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     public synchronized void stop(Duration timeout) throws UnitException {
         try {
             if (isRunning() || !processes.findRunning().isEmpty()) {
-                stopped = true;
+                stopRequested = true;
                 processes.terminate(process, timeout);
             }
         } catch (IOException e) {
@@ -165,14 +165,14 @@ public final class ChildProcessUnit implements EtcdUnit {
     public synchronized void start() throws UnitException {
         try {
             if (isRunning()) {
-                if (!stopped) {
+                if (!stopRequested) {
                     return;
                 }
                 stop(PENDING_STOP_TIMEOUT);
             }
             Optional<ProcessRef> running = findRunning();
             process = running.isPresent() ? running : Optional.of(launch());
-            stopped = false;
+            stopRequested = false;
         } catch (IOException e) {
             throw new UnitException("Cannot start etcd: " + e.getMessage(), e);
         }
@@ -199,17 +199,17 @@ public final class ChildProcessUnit implements EtcdUnit {
     }
 
     @Override
-    public List<String> logTail(int lines) throws UnitException {
+    public List<String> logTail(int maxLines) throws UnitException {
         try {
-            return LogTail.read(logFile, lines);
+            return LogTail.read(logFile, maxLines);
         } catch (IOException e) {
             throw new UnitException("Cannot read " + logFile + ": " + e.getMessage(), e);
         }
     }
 
     @Override
-    public List<String> invocationLog(int lines) throws UnitException {
-        List<String> tail = logTail(lines);
+    public List<String> invocationLog(int maxLines) throws UnitException {
+        List<String> tail = logTail(maxLines);
         int start = tail.size();
         while (start > 0 && !tail.get(start - 1).startsWith(START_MARKER)) {
             start--;
@@ -221,11 +221,11 @@ public final class ChildProcessUnit implements EtcdUnit {
      * {@inheritDoc} All invocations share one file, so only the latest is available, and only if this agent started it.
      */
     @Override
-    public List<String> invocationLog(String invocation, int lines) throws UnitException {
+    public List<String> invocationLog(String invocation, int maxLines) throws UnitException {
         ProcessRef latest = process.orElse(null);
         boolean startedHere =
                 latest != null && latest.child().isPresent() && latest.id().equals(invocation);
-        return startedHere ? invocationLog(lines) : List.of();
+        return startedHere ? invocationLog(maxLines) : List.of();
     }
 
     @Override

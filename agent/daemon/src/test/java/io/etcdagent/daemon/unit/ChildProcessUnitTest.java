@@ -55,13 +55,13 @@ class ChildProcessUnitTest {
 
         unit.start();
         program.awaitRunning();
-        UnitState first = unit.state();
-        assertTrue(first.isActive());
-        assertEquals(Optional.of(program.processes().get(0).id()), first.invocationId());
-        assertEquals("success", first.result());
-        assertTrue(first.since().isPresent());
+        UnitState firstState = unit.state();
+        assertTrue(firstState.isActive());
+        assertEquals(Optional.of(program.processes().get(0).id()), firstState.invocationId());
+        assertEquals("success", firstState.result());
+        assertTrue(firstState.since().isPresent());
         unit.start();
-        assertEquals(first, unit.state(), "a second start is a no-op");
+        assertEquals(firstState, unit.state(), "a second start is a no-op");
         assertEquals(1, program.processes().size());
         unit.stop(TIMEOUT);
         assertStopped(unit);
@@ -70,7 +70,7 @@ class ChildProcessUnitTest {
         unit.start();
         program.awaitRunning();
         assertTrue(unit.state().isActive());
-        assertNotEquals(first.invocationId(), unit.state().invocationId());
+        assertNotEquals(firstState.invocationId(), unit.state().invocationId());
         ChildProcessUnit restartedAgentUnit = program.unit();
         restartedAgentUnit.stop(TIMEOUT);
         assertStopped(restartedAgentUnit);
@@ -131,7 +131,7 @@ class ChildProcessUnitTest {
         ChildProcessUnit unit = program.unit();
         unit.start();
         program.awaitRunning();
-        Optional<String> before = unit.state().invocationId();
+        Optional<String> previousInvocationId = unit.state().invocationId();
 
         Thread.currentThread().interrupt();
         assertThrows(UnitException.class, () -> unit.stop(TIMEOUT));
@@ -140,7 +140,7 @@ class ChildProcessUnitTest {
 
         unit.start();
         assertTrue(unit.state().isActive());
-        assertNotEquals(before, unit.state().invocationId());
+        assertNotEquals(previousInvocationId, unit.state().invocationId());
         unit.stop(TIMEOUT);
     }
 
@@ -149,14 +149,14 @@ class ChildProcessUnitTest {
         ChildProcessUnit unit = program.unit();
         unit.start();
         program.awaitRunning();
-        UnitState before = unit.state();
+        UnitState initialState = unit.state();
 
         ChildProcessUnit restartedAgentUnit = program.unit();
-        assertEquals(before, restartedAgentUnit.state());
+        assertEquals(initialState, restartedAgentUnit.state());
         restartedAgentUnit.start();
         assertEquals(1, program.processes().size());
 
-        kill("KILL", before.mainPid());
+        kill("KILL", initialState.mainPid());
         UnitState finalState = awaitDown(restartedAgentUnit);
         assertEquals(ActiveState.FAILED, finalState.activeState());
         assertEquals("exit-status-unknown", finalState.result());
@@ -182,7 +182,7 @@ class ChildProcessUnitTest {
         inherited.removeAll(program.environment().keySet());
         // The shell sets this variable.
         inherited.remove("PWD");
-        assertEquals(Set.of("HOME", "PATH", "RUN_BY_ETCD_AGENT_IN"), inherited);
+        assertEquals(Set.of("HOME", "PATH", "AGENT_UNIT_STATE_DIR"), inherited);
         unit.stop(TIMEOUT);
     }
 

@@ -42,29 +42,30 @@ class DetachedProcessesTest {
     }
 
     @Test
-    void running_findsOnlyProcessesOfSameOwner() throws Exception {
-        ProcessRef started = start("exec sleep 600");
-        ProcessRef discovered = awaitProcess();
+    void findRunning_returnsOnlyProcessesOfSameOwner() throws Exception {
+        ProcessRef startedProcess = start("exec sleep 600");
+        ProcessRef discoveredProcess = awaitProcess();
 
-        assertEquals(started.id(), discovered.id());
-        assertTrue(discovered.isRunning());
+        assertEquals(startedProcess.id(), discoveredProcess.id());
+        assertTrue(discoveredProcess.isRunning());
         assertFalse(
-                new ProcessRef(discovered.pid(), discovered.startTicks() + 1, Optional.empty()).isRunning(),
+                new ProcessRef(discoveredProcess.pid(), discoveredProcess.startTicks() + 1, Optional.empty())
+                        .isRunning(),
                 "the PID was reused");
-        assertEquals(List.of(), create(directory.resolve("below")).findRunning());
+        assertEquals(List.of(), create(directory.resolve("nested")).findRunning());
         assertEquals(List.of(), create(Path.of("/")).findRunning());
     }
 
     @Test
     void exitStatus_isAvailableOnlyToParent() throws Exception {
-        ProcessRef started = start("read line <'" + fifo() + "'; exit 7");
-        ProcessRef discovered = awaitProcess();
+        ProcessRef startedProcess = start("read line <'" + fifo() + "'; exit 7");
+        ProcessRef discoveredProcess = awaitProcess();
 
         Files.writeString(fifo(), "go\n");
-        Await.until("the process exits", TIMEOUT, () -> !started.isRunning() && !discovered.isRunning());
+        Await.until("the process exits", TIMEOUT, () -> !startedProcess.isRunning() && !discoveredProcess.isRunning());
 
-        assertEquals(Optional.of(7), started.exitStatus());
-        assertEquals(Optional.empty(), discovered.exitStatus());
+        assertEquals(Optional.of(7), startedProcess.exitStatus());
+        assertEquals(Optional.empty(), discoveredProcess.exitStatus());
     }
 
     /** An orphan may be reparented to a process that never reaps it. */
@@ -73,11 +74,11 @@ class DetachedProcessesTest {
         // The shell execs sleep, which never reaps the child. The child must exit after the exec, because the shell
         // would reap it.
         start("read line <'" + fifo() + "' & exec sleep 600");
-        List<ProcessRef> both = Await.until(
-                "both processes start", TIMEOUT, processes::findRunning, discovered -> discovered.size() == 2);
-        ProcessRef child = both.get(1);
-        Path name = Path.of("/proc/" + both.get(0).pid() + "/comm");
-        Await.until("the shell execs sleep", TIMEOUT, () -> "sleep\n".equals(Files.readString(name)));
+        List<ProcessRef> parentAndChild =
+                Await.until("both processes start", TIMEOUT, processes::findRunning, running -> running.size() == 2);
+        ProcessRef child = parentAndChild.get(1);
+        Path commFile = Path.of("/proc/" + parentAndChild.get(0).pid() + "/comm");
+        Await.until("the shell execs sleep", TIMEOUT, () -> "sleep\n".equals(Files.readString(commFile)));
 
         Files.writeString(fifo(), "go\n");
 
@@ -86,22 +87,21 @@ class DetachedProcessesTest {
     }
 
     @Test
-    void stop_sigtermIgnored_killsProcessAndChildren() throws Exception {
-        ProcessRef stubborn = start("trap '' TERM; sleep 600 & while :; do sleep 0.05; done");
+    void terminate_sigtermIgnored_killsProcessAndChildren() throws Exception {
+        ProcessRef process = start("trap '' TERM; sleep 600 & while :; do sleep 0.05; done");
         Await.until("the child starts", TIMEOUT, () -> processes.findRunning().size() > 1);
         long start = System.nanoTime();
 
-        processes.terminate(Optional.of(stubborn), Duration.ofSeconds(4));
+        processes.terminate(Optional.of(process), Duration.ofSeconds(4));
 
         Duration elapsed = Duration.ofNanos(System.nanoTime() - start);
         assertEquals(List.of(), processes.findRunning());
-        assertEquals(Optional.of(128 + 9), stubborn.exitStatus());
+        assertEquals(Optional.of(128 + 9), process.exitStatus());
         assertTrue(elapsed.toMillis() >= 3_000, "killed before the grace period ended: " + elapsed);
     }
 
     private ProcessRef awaitProcess() {
-        return Await.until(
-                        "the process is found", TIMEOUT, processes::findRunning, discovered -> discovered.size() == 1)
+        return Await.until("the process is found", TIMEOUT, processes::findRunning, running -> running.size() == 1)
                 .get(0);
     }
 

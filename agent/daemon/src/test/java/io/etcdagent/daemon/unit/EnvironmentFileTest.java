@@ -67,7 +67,7 @@ class EnvironmentFileTest {
         assertEquals(Map.of("A", "", "B", "", "C", "c"), read("A=\nB=   \nC=c"));
         assertEquals(Map.of("C", "c"), read("# A=a\\\nB=b\n; D=d\nC=c\n"), "a comment continues after a backslash");
         assertEquals(Map.of("A", "a", "B", "b"), read("A=a\r\nB=b\r\n"));
-        assertEquals(Map.of("A", "a"), read("nonsense\nexport B=b\n2C=c\nA=a\n=d\n"));
+        assertEquals(Map.of("A", "a"), read("invalid\nexport B=b\n2C=c\nA=a\n=d\n"));
     }
 
     @Test
@@ -101,8 +101,8 @@ class EnvironmentFileTest {
                 "back\\slash\\",
                 "\\n",
                 "$HOME ${HOME} $$ `id` $(id)",
-                "# no comment",
-                "; neither",
+                "# not a comment",
+                "; not a comment",
                 "X=\"y\"",
                 "100 %",
                 "Größe 漢字 🦀"

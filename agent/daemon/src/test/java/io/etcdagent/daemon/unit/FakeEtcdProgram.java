@@ -71,7 +71,7 @@ final class FakeEtcdProgram {
     }
 
     List<ProcessRef> processes() throws IOException {
-        return new DetachedProcesses("etcd", "RUN_BY_ETCD_AGENT_IN", directory.toRealPath()).findRunning();
+        return new DetachedProcesses("etcd", "AGENT_UNIT_STATE_DIR", directory.toRealPath()).findRunning();
     }
 
     Path logFile() {

@@ -20,7 +20,7 @@ record FakeSystemd(Path directory) {
             #!/bin/sh
             cd "$(dirname "$0")" || exit 9
             echo "$@" >>calls
-            [ ! -e "refuse-$3" ] || { cat "refuse-$3" >&2; exit 1; }
+            [ ! -e "fail-$3" ] || { cat "fail-$3" >&2; exit 1; }
             [ ! -e "after-$3" ] || cp "after-$3" unit
             [ "$3" != show ] || cat unit
             """;
@@ -34,8 +34,8 @@ record FakeSystemd(Path directory) {
     }
 
     private void writeScript(String name, String script) throws IOException {
-        Path writeScript = Files.writeString(directory.resolve(name), script);
-        Files.setPosixFilePermissions(writeScript, PosixFilePermissions.fromString("rwxr-xr-x"));
+        Path file = Files.writeString(directory.resolve(name), script);
+        Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwxr-xr-x"));
     }
 
     Systemctl systemctl() {
@@ -61,7 +61,7 @@ record FakeSystemd(Path directory) {
         write("unit", properties);
     }
 
-    /** Sets the properties that the unit has after this command. */
+    /** Sets the properties that the unit has after the given systemctl command. */
     void setPropertiesAfter(String verb, Map<String, String> properties) throws IOException {
         write("after-" + verb, properties);
     }
@@ -74,9 +74,9 @@ record FakeSystemd(Path directory) {
                         .toList());
     }
 
-    /** Makes this command fail with a message. */
+    /** Makes the given systemctl command fail with a message. */
     void failCommand(String verb, String message) throws IOException {
-        Files.writeString(directory.resolve("refuse-" + verb), message + "\n");
+        Files.writeString(directory.resolve("fail-" + verb), message + "\n");
     }
 
     /** Returns the arguments of all systemctl calls, without the fixed options. */

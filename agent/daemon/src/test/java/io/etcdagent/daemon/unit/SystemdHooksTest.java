@@ -84,8 +84,8 @@ class SystemdHooksTest {
         assertEquals(
                 "show --property=ActiveState,SubState,Result,ExecMainStatus,InvocationID,Job,ControlGroup -- " + UNIT,
                 systemd.calls().get(1));
-        RunningHook recovered = hooks().findRunning(HOOK).orElseThrow();
-        assertEquals(Optional.empty(), recovered.result(), "a restarted agent also sees the hook as running");
+        RunningHook recoveredHook = hooks().findRunning(HOOK).orElseThrow();
+        assertEquals(Optional.empty(), recoveredHook.result(), "a restarted agent also sees the hook as running");
 
         systemd.setProperties(SUCCEEDED);
         systemd.setPropertiesAfter("stop", IDLE);
@@ -123,7 +123,7 @@ class SystemdHooksTest {
         "deactivating, stop-sigterm",
         "activating, auto-restart",
         "reloading, reload",
-        "refreshing, odd",
+        "refreshing, unknown",
         "active, running"
     })
     void result_transientOrUnknownState_isEmpty(String activeState, String subState) throws Exception {
@@ -173,12 +173,12 @@ class SystemdHooksTest {
 
     @Test
     void stop_leftoverProcess_fails() throws Exception {
-        Path process = systemd.addProcess("system.slice/hook");
+        Path procsFile = systemd.addProcess("system.slice/hook");
         RunningHook hook = hooks().start(HOOK);
         systemd.setPropertiesAfter("stop", state("failed", "failed", "timeout", "9"));
         assertThrows(UnitException.class, () -> hook.stop(FakeSystemd.TIMEOUT));
 
-        Files.writeString(process, "");
+        Files.writeString(procsFile, "");
 
         hook.stop(FakeSystemd.TIMEOUT);
         assertEquals(Optional.empty(), hooks().findRunning(HOOK).map(RunningHook::name));
@@ -262,15 +262,10 @@ class SystemdHooksTest {
 
     @Test
     void blocker_reboot_requiresHookAndEnabledEtcdUnit() throws Exception {
-        assertEquals(
-                Optional.of(true),
-                hooks().blocker("reboot")
-                        .map(reason -> reason.contains("run as root: install -m 0755 /usr/share/doc/")));
+        assertBlocked("run as root: install -m 0755 /usr/share/doc/", "reboot");
         scripts.add("reboot", "");
         systemd.setProperties(Map.of("LoadState", "loaded", "UnitFileState", "disabled"));
-        assertEquals(
-                Optional.of(true),
-                hooks().blocker("reboot-if-required").map(reason -> reason.contains("systemctl enable etcd.service")));
+        assertBlocked("systemctl enable etcd.service", "reboot-if-required");
 
         systemd.setProperties(Map.of("LoadState", "loaded", "UnitFileState", "enabled"));
 
@@ -293,11 +288,11 @@ class SystemdHooksTest {
         Files.writeString(stat, "btime 99999999999\n");
         assertTrue(hooks().skipReason("reboot-if-required").isPresent());
 
-        needrestart("echo NEEDRESTART-KSTA: 1");
+        stubNeedrestart("echo NEEDRESTART-KSTA: 1");
         assertTrue(hooks().skipReason("reboot-if-required").isPresent());
-        needrestart("echo NEEDRESTART-KSTA: 3");
+        stubNeedrestart("echo NEEDRESTART-KSTA: 3");
         assertEquals(Optional.empty(), hooks().skipReason("reboot-if-required"));
-        needrestart("exit 1");
+        stubNeedrestart("exit 1");
         assertThrows(UnitException.class, () -> hooks().skipReason("reboot-if-required"));
 
         Files.createFile(Files.createDirectory(directory.resolve("run")).resolve("reboot-required"));
@@ -305,7 +300,7 @@ class SystemdHooksTest {
     }
 
     /** Installs a stub, because the real needrestart would inspect the kernel of the test machine. */
-    private void needrestart(String script) throws Exception {
+    private void stubNeedrestart(String script) throws Exception {
         Path program = Files.createDirectories(directory.resolve("usr/sbin")).resolve("needrestart");
         Files.writeString(program, "#!/bin/sh\n" + script + "\n");
         assertTrue(program.toFile().setExecutable(true));
@@ -323,7 +318,11 @@ class SystemdHooksTest {
     }
 
     private void assertBlocked(String expected) throws Exception {
-        String blocker = hooks().blocker(HOOK).orElse("none");
+        assertBlocked(expected, HOOK);
+    }
+
+    private void assertBlocked(String expected, String hookName) throws Exception {
+        String blocker = hooks().blocker(hookName).orElse("none");
         assertTrue(blocker.contains(expected), blocker);
     }
 

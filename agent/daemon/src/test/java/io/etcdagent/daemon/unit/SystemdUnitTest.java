@@ -76,7 +76,7 @@ class SystemdUnitTest {
             #!/bin/sh
             cd "$(dirname "$0")" || exit 9
             case $* in
-            *_SYSTEMD_INVOCATION_ID=*) cat run && echo "-- cursor: 1" ;;
+            *_SYSTEMD_INVOCATION_ID=*) cat invocation && echo "-- cursor: 1" ;;
             *--unit=etcd.service*) cat journal ;;
             esac
             """;
@@ -175,14 +175,14 @@ class SystemdUnitTest {
     @ParameterizedTest
     @ValueSource(strings = {"", "systemd/", "unified/"})
     void state_leftoverProcess_isNotDown(String hierarchy) throws Exception {
-        Path process = systemd.addProcess(hierarchy + "system.slice/etcd.service/below");
+        Path procsFile = systemd.addProcess(hierarchy + "system.slice/etcd.service/nested");
         Map<String, String> properties = merge(UNLOADED, Map.of("ControlGroup", "/system.slice/etcd.service"));
 
         UnitState state = state(properties);
         assertFalse(state.isDown());
         assertEquals("processes-left", state.subState());
 
-        Files.writeString(process, "");
+        Files.writeString(procsFile, "");
         assertTrue(state(properties).isDown());
     }
 
@@ -254,7 +254,7 @@ class SystemdUnitTest {
      */
     @Test
     void invocationLog_endedInvocation_prefersTheLongerLog() throws Exception {
-        Path invocationLog = Files.writeString(systemd.directory().resolve("run"), "starting\n");
+        Path invocationLog = Files.writeString(systemd.directory().resolve("invocation"), "starting\n");
         Files.writeString(systemd.directory().resolve("journal"), """
                 previous invocation
                 etcd.service: Deactivated successfully.
