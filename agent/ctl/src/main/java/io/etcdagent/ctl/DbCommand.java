@@ -409,7 +409,7 @@ final class DbCommand {
                 size.keys(),
                 size.bytes(),
                 size.latestRevision(),
-                size.folded() == 0 ? null : size.folded()));
+                size.foldedCount() == 0 ? null : size.foldedCount()));
     }
 
     private static InspectLine toKeyLine(MvccStore.Key key) {

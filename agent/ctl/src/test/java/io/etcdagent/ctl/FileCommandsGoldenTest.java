@@ -139,7 +139,7 @@ final class FileCommandsGoldenTest {
                         .put("a", "1")
                         .put("a", "2")
                         .put("b", "3")
-                        .compacted(3)
+                        .markCompacted(3)
                         .write());
         StoreWriter manyKeys = new StoreWriter();
         for (int i = 0; i < 200; i++) {

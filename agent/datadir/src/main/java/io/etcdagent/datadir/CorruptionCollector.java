@@ -4,7 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
 
-/** Counts corruptions and retains the first few. A badly truncated file has too many to list. */
+/** Counts corruptions and retains the first few. A severely truncated file can have thousands. */
 public final class CorruptionCollector implements Consumer<Corruption> {
 
     private static final int MAX_RETAINED = 20;

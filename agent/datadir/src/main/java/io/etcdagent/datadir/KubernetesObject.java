@@ -25,10 +25,10 @@ public record KubernetesObject(String apiVersion, String kind, String namespace,
             return Optional.empty();
         }
         try {
-            ProtoMessage unknown = new ProtoMessage(bytes.substring(MAGIC.size()));
-            ProtoMessage type = unknown.message(1);
-            KubernetesObject unnamed = new KubernetesObject(type.text(1), type.text(2), "", "");
-            return Optional.of(unnamed.withNames(unknown.bytes(2)));
+            ProtoMessage envelope = new ProtoMessage(bytes.substring(MAGIC.size()));
+            ProtoMessage type = envelope.message(1);
+            KubernetesObject typeOnly = new KubernetesObject(type.text(1), type.text(2), "", "");
+            return Optional.of(typeOnly.withNames(envelope.bytes(2)));
         } catch (IOException e) {
             return Optional.empty();
         }

@@ -12,7 +12,7 @@ import java.util.List;
  * Aggregates key counts and sizes by prefix, like du(1). Keys must be added in sorted order, so a prefix is complete as
  * soon as a key outside it arrives, and no keys need to be retained.
  *
- * <p>Prefixes end with a {@code /}, ignoring a leading one. The prefixes of {@code /registry/pods/a/b} are {@code
+ * <p>Prefixes end with a {@code /}; a leading slash does not count. The prefixes of {@code /registry/pods/a/b} are {@code
  * /registry/}, {@code /registry/pods/} and {@code /registry/pods/a/}.
  *
  * <p>To bound memory use, the smallest completed prefixes are folded into one summary entry per parent. The totals of
@@ -27,10 +27,10 @@ public final class PrefixSizes {
      * @param depth the number of levels below the root
      * @param bytes the size of keys and values, excluding storage overhead
      * @param latestRevision the highest mod revision of the keys; 0 if there are none or the entry is folded
-     * @param folded the number of prefixes in a folded entry, otherwise 0
+     * @param foldedCount the number of prefixes in a folded entry, otherwise 0
      */
     @SuppressWarnings("ArrayRecordComponent") // never compared or modified
-    public record Size(byte[] prefix, int depth, long keys, long bytes, long latestRevision, long folded) {}
+    public record Size(byte[] prefix, int depth, long keys, long bytes, long latestRevision, long foldedCount) {}
 
     /** The approximate heap size of a node, excluding its prefix. */
     private static final long NODE_OVERHEAD_BYTES = 150;
@@ -100,9 +100,9 @@ public final class PrefixSizes {
     }
 
     private void closeNode() {
-        Node completed = openNodes.pop();
-        openNodes.element().children.add(completed);
-        memoryBytes += completed.memoryBytes();
+        Node completedNode = openNodes.pop();
+        openNodes.element().children.add(completedNode);
+        memoryBytes += completedNode.memoryBytes();
         if (memoryBytes > maxMemoryBytes) {
             foldSmallerHalf();
         }
@@ -113,13 +113,14 @@ public final class PrefixSizes {
      * a folded prefix are also in the smaller half.
      */
     private void foldSmallerHalf() {
-        List<Node> completed = new ArrayList<>();
-        openNodes.forEach(node -> node.collect(completed));
-        long[] sizes = completed.stream().mapToLong(node -> node.bytes).sorted().toArray();
+        List<Node> completedNodes = new ArrayList<>();
+        openNodes.forEach(node -> node.collect(completedNodes));
+        long[] sizes =
+                completedNodes.stream().mapToLong(node -> node.bytes).sorted().toArray();
         openNodes.forEach(node -> node.fold(sizes[sizes.length / 2]));
-        completed.clear();
-        openNodes.forEach(node -> node.collect(completed));
-        memoryBytes = completed.stream().mapToLong(Node::memoryBytes).sum();
+        completedNodes.clear();
+        openNodes.forEach(node -> node.collect(completedNodes));
+        memoryBytes = completedNodes.stream().mapToLong(Node::memoryBytes).sum();
     }
 
     private static final class Node {
@@ -129,7 +130,7 @@ public final class PrefixSizes {
         private long keys;
         private long bytes;
         private long latestRevision;
-        private long folded;
+        private long foldedCount;
         private long foldedKeys;
         private long foldedBytes;
 
@@ -157,7 +158,7 @@ public final class PrefixSizes {
                 Node node = nodes.next();
                 if (node.bytes <= maxBytes) {
                     nodes.remove();
-                    folded++;
+                    foldedCount++;
                     foldedKeys += node.keys;
                     foldedBytes += node.bytes;
                 } else {
@@ -172,8 +173,8 @@ public final class PrefixSizes {
                     .reversed()
                     .thenComparing(node -> node.prefix, Arrays::compareUnsigned));
             children.forEach(node -> node.appendSizes(level + 1, sizes));
-            if (folded > 0) {
-                sizes.add(new Size(prefix, level + 1, foldedKeys, foldedBytes, 0, folded));
+            if (foldedCount > 0) {
+                sizes.add(new Size(prefix, level + 1, foldedKeys, foldedBytes, 0, foldedCount));
             }
         }
     }

@@ -72,9 +72,9 @@ class PrefixSizesTest {
         Size foldedEntry = result.get(result.size() - 1);
         List<Size> children = result.subList(2, result.size() - 1);
         assertEquals("all/0999007/", prefix(children.get(0)));
-        assertTrue(children.size() > 300 && children.size() < 1000, () -> children.size() + " are listed");
+        assertTrue(children.size() > 300 && children.size() < 1000, () -> children.size() + " prefixes are listed");
         assertEquals(1_000_000, result.get(0).keys());
-        assertEquals(1_000_000, children.size() + foldedEntry.folded());
+        assertEquals(1_000_000, children.size() + foldedEntry.foldedCount());
         assertEquals(1_000_000, children.size() + foldedEntry.keys());
         assertEquals(bytes, result.get(0).bytes());
         assertEquals(bytes, children.stream().mapToLong(Size::bytes).sum() + foldedEntry.bytes());

@@ -202,7 +202,7 @@ public final class DataReader {
                         table.keys(),
                         table.bytes(),
                         table.latestRevision(),
-                        table.folded() == 0 ? null : table.folded())));
+                        table.foldedCount() == 0 ? null : table.foldedCount())));
             }
             return tables.size();
         });

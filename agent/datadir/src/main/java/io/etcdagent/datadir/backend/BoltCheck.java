@@ -75,7 +75,7 @@ public final class BoltCheck {
 
     private BoltCheck(BoltFile file, EntryCheck entryCheck) {
         this.file = file;
-        this.meta = file.meta();
+        this.meta = file.parseMeta();
         this.entryCheck = entryCheck;
         this.walker = file.new TreeWalker(collector);
     }
@@ -87,27 +87,27 @@ public final class BoltCheck {
     private CheckResult run() throws IOException {
         for (int page = 0; page < 2; page++) {
             int number = page;
-            reportCorruption(() -> file.meta(number));
+            runAndReport(() -> file.parseMeta(number));
         }
         long pages = file.length() / meta.pageSize();
-        if (pages < meta.highWater()) {
-            report(file.length(), "file is truncated: expected " + meta.highWater() + " pages, found " + pages);
+        if (pages < meta.highWaterMark()) {
+            report(file.length(), "file is truncated: expected " + meta.highWaterMark() + " pages, found " + pages);
         }
-        reportCorruption(() ->
-                walker.visitSubtree(file.page(meta.root()), BoltFile.ROOT_BUCKET, 0, null, null, this::checkBucket));
+        runAndReport(() -> walker.visitSubtree(
+                file.readPage(meta.root()), BoltFile.ROOT_BUCKET, 0, null, null, this::checkBucket));
         if (!bucketNames.containsAll(REQUIRED_BUCKETS)) {
             report(
                     0,
                     "the key or meta bucket is missing: the file is either a torn copy of a live database"
                             + " or not an etcd database");
         }
-        Optional<Boolean> checksumValid = checksumValid();
+        Optional<Boolean> checksumValid = verifyChecksum();
         long usedPages = walker.visitedPages.cardinality() + 2L;
         return new CheckResult(
                 file.path().toString(),
                 collector.count() == 0,
                 usedPages,
-                Math.max(0, meta.highWater() - usedPages),
+                Math.max(0, meta.highWaterMark() - usedPages),
                 bucketNames.size(),
                 entries,
                 checksumValid,
@@ -121,10 +121,10 @@ public final class BoltCheck {
     }
 
     private void report(long offset, String problem) {
-        collector.accept(file.corrupt(offset, problem).corruption());
+        collector.accept(file.corruptionException(offset, problem).corruption());
     }
 
-    private void reportCorruption(Check check) throws IOException {
+    private void runAndReport(Check check) throws IOException {
         try {
             check.run();
         } catch (CorruptionException e) {
@@ -136,25 +136,26 @@ public final class BoltCheck {
     private void checkBucket(Page rootPage, int bucketIndex) throws IOException, CorruptionException {
         String name = rootPage.key(bucketIndex).toStringUtf8();
         if (!rootPage.isBucket(bucketIndex)) {
-            throw rootPage.corrupt(bucketIndex, "unexpected key-value pair in the root bucket");
+            throw rootPage.corruptionException(bucketIndex, "unexpected key-value pair in the root bucket");
         }
         bucketNames.add(name);
-        walker.visitSubtree(file.root(rootPage, bucketIndex), "bucket " + name, 0, null, null, (page, index) -> {
-            if (page.isBucket(index)) {
-                throw page.corrupt(index, "unexpected nested bucket in bucket " + name);
-            }
-            entries++;
-            page.visit(index, (key, value) -> entryCheck.check(name, key, value));
-        });
+        walker.visitSubtree(
+                file.readBucketRoot(rootPage, bucketIndex), "bucket " + name, 0, null, null, (page, index) -> {
+                    if (page.isBucket(index)) {
+                        throw page.corruptionException(index, "unexpected nested bucket in bucket " + name);
+                    }
+                    entries++;
+                    page.visit(index, (key, value) -> entryCheck.check(name, key, value));
+                });
     }
 
-    private Optional<Boolean> checksumValid() throws IOException {
+    private Optional<Boolean> verifyChecksum() throws IOException {
         long end = file.length();
         if (end % SECTOR_BYTES != SnapshotChecksum.BYTES) {
             return Optional.empty();
         }
         SnapshotChecksum checksum = new SnapshotChecksum(end - SnapshotChecksum.BYTES);
-        reportCorruption(() -> {
+        runAndReport(() -> {
             for (long position = 0; position < end; position += DIGEST_CHUNK_BYTES) {
                 checksum.update(file.read(position, (int) Math.min(DIGEST_CHUNK_BYTES, end - position))
                         .asReadOnlyByteBuffer());

@@ -22,7 +22,7 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A read-only view of a bbolt file. Each bucket is a B+ tree, and the newer valid of the two meta pages points to the
+ * A read-only view of a bbolt file. Each bucket is a B+ tree, and the latest valid meta page points to the
  * root bucket (bbolt, internal/common/page.go and meta.go). The file is not locked, so etcd may have it open. Not
  * thread-safe.
  *
@@ -65,9 +65,9 @@ public final class BoltFile implements Closeable {
      * The contents of a meta page.
      *
      * @param root the root page of the root bucket
-     * @param highWater the first page ID that has never been allocated
+     * @param highWaterMark the first page ID that has never been allocated
      */
-    public record Meta(int pageSize, long root, long highWater, long transaction) {}
+    public record Meta(int pageSize, long root, long highWaterMark, long transactionId) {}
 
     @FunctionalInterface
     public interface EntryVisitor {
@@ -94,10 +94,11 @@ public final class BoltFile implements Closeable {
         this.channel = channel;
         rejectOtherFormats();
         this.pageSize = findPageSize();
-        this.metaPages = metaPages();
+        this.metaPages = readMetaPages();
         this.meta = validMetas().stream()
-                .max((a, b) -> Long.compareUnsigned(a.transaction(), b.transaction()))
-                .orElseThrow(() -> corrupt(0, "no valid meta page: the file changed while it was being opened"));
+                .max((a, b) -> Long.compareUnsigned(a.transactionId(), b.transactionId()))
+                .orElseThrow(
+                        () -> corruptionException(0, "no valid meta page: the file changed while it was being opened"));
     }
 
     /**
@@ -130,36 +131,36 @@ public final class BoltFile implements Closeable {
     }
 
     /** Returns the meta page of the latest commit at the time the file was opened. */
-    public Meta meta() {
+    public Meta parseMeta() {
         return meta;
     }
 
     /** Returns whether there has been no commit since the file was opened, so that all reads were consistent. */
     public boolean isUnchanged() throws IOException, CorruptionException {
-        return metaPages().equals(metaPages);
+        return readMetaPages().equals(metaPages);
     }
 
     /** Returns the valid meta pages in page order. */
     public List<Meta> validMetas() {
-        List<Meta> valid = new ArrayList<>();
+        List<Meta> metas = new ArrayList<>();
         for (int page = 0; page < 2; page++) {
             try {
-                valid.add(meta(page));
+                metas.add(parseMeta(page));
             } catch (CorruptionException ignored) {
                 // BoltCheck reports invalid meta pages.
             }
         }
-        return valid;
+        return metas;
     }
 
-    Meta meta(int page) throws CorruptionException {
-        return meta(
+    Meta parseMeta(int page) throws CorruptionException {
+        return parseMeta(
                 page,
                 (long) page * pageSize + Page.HEADER_BYTES,
                 metaPages.substring(page * META_BYTES, (page + 1) * META_BYTES));
     }
 
-    CorruptionException corrupt(long offset, String problem) {
+    CorruptionException corruptionException(long offset, String problem) {
         return new CorruptionException(new Corruption(path.toString(), offset, problem));
     }
 
@@ -172,7 +173,7 @@ public final class BoltFile implements Closeable {
      */
     public long walk(String bucket, EntryVisitor visitor, Consumer<Corruption> corruptions)
             throws IOException, CorruptionException {
-        Optional<Page> root = bucket(bucket, corruptions);
+        Optional<Page> root = findBucketRoot(bucket, corruptions);
         TreeWalker walker = new TreeWalker(corruptions);
         if (root.isPresent()) {
             walker.visitSubtree(root.get(), "bucket " + bucket, 0, null, null, (page, index) -> {
@@ -186,65 +187,67 @@ public final class BoltFile implements Closeable {
 
     /** Returns the last key of a bucket, or empty if the bucket is empty or missing. */
     public Optional<ByteString> lastKey(String bucket) throws IOException, CorruptionException {
-        Optional<Page> root = bucket(bucket, corruption -> {});
+        Optional<Page> root = findBucketRoot(bucket, corruption -> {});
         if (root.isEmpty()) {
             return Optional.empty();
         }
         Page page = root.get();
         for (int depth = 0; !page.leaf; depth++) {
             if (depth == MAX_DEPTH) {
-                throw page.corrupt(0, "bucket " + bucket + " exceeds the maximum depth of " + MAX_DEPTH);
+                throw page.corruptionException(0, "bucket " + bucket + " exceeds the maximum depth of " + MAX_DEPTH);
             }
-            page = page(page.child(page.count - 1));
+            page = readPage(page.child(page.count - 1));
         }
         return page.count == 0 ? Optional.empty() : Optional.of(page.key(page.count - 1));
     }
 
     /** Returns the root page of a bucket, if it exists. A linear scan suffices for etcd's dozen buckets. */
-    private Optional<Page> bucket(String name, Consumer<Corruption> corruptions)
+    private Optional<Page> findBucketRoot(String name, Consumer<Corruption> corruptions)
             throws IOException, CorruptionException {
         ByteString bucketName = ByteString.copyFromUtf8(name);
         record Element(Page page, int index) {}
         List<Element> matches = new ArrayList<>();
-        new TreeWalker(corruptions).visitSubtree(page(meta.root()), ROOT_BUCKET, 0, null, null, (page, index) -> {
+        new TreeWalker(corruptions).visitSubtree(readPage(meta.root()), ROOT_BUCKET, 0, null, null, (page, index) -> {
             if (page.key(index).equals(bucketName) && page.isBucket(index)) {
                 matches.add(new Element(page, index));
             }
         });
         return matches.isEmpty()
                 ? Optional.empty()
-                : Optional.of(root(matches.get(0).page(), matches.get(0).index()));
+                : Optional.of(
+                        readBucketRoot(matches.get(0).page(), matches.get(0).index()));
     }
 
     /** Returns the root page of the bucket in an element. An inline bucket's page is embedded in the element. */
-    Page root(Page page, int index) throws IOException, CorruptionException {
+    Page readBucketRoot(Page page, int index) throws IOException, CorruptionException {
         ByteString bucket = page.value(index);
         if (bucket.size() < Page.HEADER_BYTES) {
-            throw page.corrupt(index, "bucket header is too short (" + bucket.size() + " bytes)");
+            throw page.corruptionException(index, "bucket header is too short (" + bucket.size() + " bytes)");
         }
         long root = Page.littleEndian(bucket).getLong(0);
         if (root != 0) {
-            return page(root);
+            return readPage(root);
         }
         Page inline =
                 new Page(path, 0, page.valueOffset(index) + Page.HEADER_BYTES, bucket.substring(Page.HEADER_BYTES));
         if (!inline.leaf) {
-            throw page.corrupt(index, "inline bucket has a branch page");
+            throw page.corruptionException(index, "inline bucket has a branch page");
         }
         return inline;
     }
 
     /** Reads and parses a page, including its overflow pages. */
-    Page page(long id) throws IOException, CorruptionException {
-        return new Page(path, id, id * pageSize, bytes(id));
+    Page readPage(long id) throws IOException, CorruptionException {
+        return new Page(path, id, id * pageSize, readPageBytes(id));
     }
 
     /** Reads the bytes of a page, including its overflow pages. */
-    ByteString bytes(long id) throws IOException, CorruptionException {
-        if (id < 2 || id >= meta.highWater()) {
-            throw corrupt(
+    ByteString readPageBytes(long id) throws IOException, CorruptionException {
+        if (id < 2 || id >= meta.highWaterMark()) {
+            throw corruptionException(
                     0,
-                    "page ID " + Long.toUnsignedString(id) + " is out of range (2 to " + (meta.highWater() - 1) + ")");
+                    "page ID " + Long.toUnsignedString(id) + " is out of range (2 to " + (meta.highWaterMark() - 1)
+                            + ")");
         }
         ByteString firstPage = read(id * pageSize, pageSize);
         long overflow = Integer.toUnsignedLong(Page.littleEndian(firstPage).getInt(12));
@@ -252,13 +255,14 @@ public final class BoltFile implements Closeable {
             return firstPage;
         }
         long length = (1 + overflow) * pageSize;
-        if (overflow >= meta.highWater() - id) {
-            throw corrupt(
+        if (overflow >= meta.highWaterMark() - id) {
+            throw corruptionException(
                     id * pageSize + 12,
                     "page " + id + " has " + overflow + " overflow pages, which exceeds the high-water mark");
         }
         if (length > MAX_PAGE_BYTES) {
-            throw corrupt(id * pageSize + 12, "page " + id + " is implausibly large (" + length + " bytes)");
+            throw corruptionException(
+                    id * pageSize + 12, "page " + id + " is implausibly large (" + length + " bytes)");
         }
         // The page may be valid, but does not fit in the heap.
         if (length > Runtime.getRuntime().maxMemory() / 4) {
@@ -277,20 +281,20 @@ public final class BoltFile implements Closeable {
             throw new IOException(path + ": " + e.getMessage(), e);
         }
         if (bytes.hasRemaining()) {
-            throw corrupt(
+            throw corruptionException(
                     offset, "unexpected end of file: cannot read " + length + " bytes, file size is " + channel.size());
         }
         return UnsafeByteOperations.unsafeWrap(bytes.array());
     }
 
-    private ByteString metaPages() throws IOException, CorruptionException {
+    private ByteString readMetaPages() throws IOException, CorruptionException {
         return read(Page.HEADER_BYTES, META_BYTES).concat(read((long) pageSize + Page.HEADER_BYTES, META_BYTES));
     }
 
-    /** Rejects empty, compressed and SQLite files with a specific message, because they are common mistakes. */
+    /** Rejects empty, compressed and SQLite files with a specific message, because operators often pass them by mistake. */
     private void rejectOtherFormats() throws IOException, CorruptionException {
         if (channel.size() == 0) {
-            throw corrupt(0, "the file is empty");
+            throw corruptionException(0, "the file is empty");
         }
         String header = HexFormat.of()
                 .formatHex(read(0, (int) Math.min(Page.HEADER_BYTES, channel.size()))
@@ -301,7 +305,8 @@ public final class BoltFile implements Closeable {
         }
         for (Map.Entry<String, String> format : DECOMPRESSORS.entrySet()) {
             if (header.startsWith(format.getKey())) {
-                throw corrupt(0, "the file is compressed; decompress it with " + format.getValue() + " first");
+                throw corruptionException(
+                        0, "the file is compressed; decompress it with " + format.getValue() + " first");
             }
         }
     }
@@ -313,7 +318,7 @@ public final class BoltFile implements Closeable {
     private int findPageSize() throws IOException, CorruptionException {
         Corruption firstError;
         try {
-            return meta(0, Page.HEADER_BYTES, read(Page.HEADER_BYTES, META_BYTES))
+            return parseMeta(0, Page.HEADER_BYTES, read(Page.HEADER_BYTES, META_BYTES))
                     .pageSize();
         } catch (CorruptionException e) {
             firstError = e.corruption();
@@ -321,20 +326,20 @@ public final class BoltFile implements Closeable {
         for (int candidate = MIN_PROBED_PAGE_SIZE; candidate <= MAX_PROBED_PAGE_SIZE; candidate <<= 1) {
             try {
                 long offset = (long) candidate + Page.HEADER_BYTES;
-                if (meta(1, offset, read(offset, META_BYTES)).pageSize() == candidate) {
+                if (parseMeta(1, offset, read(offset, META_BYTES)).pageSize() == candidate) {
                     return candidate;
                 }
             } catch (CorruptionException ignored) {
                 // Try the next page size.
             }
         }
-        throw corrupt(firstError.offset(), "no valid meta page (" + firstError.problem() + ")");
+        throw corruptionException(firstError.offset(), "no valid meta page (" + firstError.problem() + ")");
     }
 
-    private Meta meta(int page, long offset, ByteString bytes) throws CorruptionException {
+    private Meta parseMeta(int page, long offset, ByteString bytes) throws CorruptionException {
         ByteBuffer meta = Page.littleEndian(bytes);
         if (Page.readUint32(meta, 0) != META_MAGIC) {
-            throw corrupt(
+            throw corruptionException(
                     offset,
                     "meta page " + page + " has an invalid magic number: "
                             + Long.toHexString(Page.readUint32(meta, 0)));
@@ -345,29 +350,29 @@ public final class BoltFile implements Closeable {
             checksum = (checksum ^ (meta.get(position) & 0xff)) * 0x100000001b3L;
         }
         if (meta.getLong(META_CHECKSUM_OFFSET) != checksum) {
-            throw corrupt(
+            throw corruptionException(
                     offset + META_CHECKSUM_OFFSET,
                     "meta page " + page + " has a checksum mismatch: stored "
                             + Long.toHexString(meta.getLong(META_CHECKSUM_OFFSET)) + ", computed "
                             + Long.toHexString(checksum));
         }
         if (meta.getInt(4) != 2) {
-            throw corrupt(
+            throw corruptionException(
                     offset + 4,
                     "meta page " + page + " has unsupported version " + Page.readUint32(meta, 4) + " (expected 2)");
         }
         long size = Page.readUint32(meta, 8);
         if (size < 512 || size > 1 << 20 || Long.bitCount(size) != 1) {
-            throw corrupt(offset + 8, "meta page " + page + " has an invalid page size: " + size);
+            throw corruptionException(offset + 8, "meta page " + page + " has an invalid page size: " + size);
         }
-        long highWater = meta.getLong(40);
+        long highWaterMark = meta.getLong(40);
         // A larger value would overflow the file size.
-        if (highWater < 3 || highWater > Long.MAX_VALUE / size) {
-            throw corrupt(
+        if (highWaterMark < 3 || highWaterMark > Long.MAX_VALUE / size) {
+            throw corruptionException(
                     offset + 40,
-                    "meta page " + page + " has an invalid high-water mark: " + Long.toUnsignedString(highWater));
+                    "meta page " + page + " has an invalid high-water mark: " + Long.toUnsignedString(highWaterMark));
         }
-        return new Meta((int) size, meta.getLong(16), highWater, meta.getLong(48));
+        return new Meta((int) size, meta.getLong(16), highWaterMark, meta.getLong(48));
     }
 
     @FunctionalInterface
@@ -393,21 +398,21 @@ public final class BoltFile implements Closeable {
         /**
          * Visits the leaf elements of a subtree in order.
          *
-         * @param tree the name of the tree in messages
+         * @param treeName the name of the tree in messages
          * @param depth the depth of {@code page}, 0 for a root
-         * @param low the inclusive lower bound for keys, or null
-         * @param high the exclusive upper bound for keys, or null
+         * @param lowerBound the inclusive lower bound for keys, or null
+         * @param upperBound the exclusive upper bound for keys, or null
          */
         void visitSubtree(
                 Page page,
-                String tree,
+                String treeName,
                 int depth,
-                @Nullable ByteString low,
-                @Nullable ByteString high,
+                @Nullable ByteString lowerBound,
+                @Nullable ByteString upperBound,
                 ElementVisitor visitor)
                 throws IOException {
             try {
-                markVisited(page, tree, depth);
+                markVisited(page, treeName, depth);
             } catch (CorruptionException e) {
                 corruptions.accept(e.corruption());
                 return;
@@ -416,13 +421,13 @@ public final class BoltFile implements Closeable {
             for (int index = 0; index < page.count; index++) {
                 ByteString key = page.key(index);
                 try {
-                    checkOrder(page, index, tree, previousKey, low, high);
+                    checkOrder(page, index, treeName, previousKey, lowerBound, upperBound);
                     previousKey = key;
                     if (page.leaf) {
                         visitor.visit(page, index);
                     } else {
-                        ByteString nextKey = index + 1 < page.count ? page.key(index + 1) : high;
-                        visitSubtree(page(page.child(index)), tree, depth + 1, key, nextKey, visitor);
+                        ByteString nextKey = index + 1 < page.count ? page.key(index + 1) : upperBound;
+                        visitSubtree(readPage(page.child(index)), treeName, depth + 1, key, nextKey, visitor);
                     }
                 } catch (CorruptionException e) {
                     corruptions.accept(e.corruption());
@@ -430,12 +435,12 @@ public final class BoltFile implements Closeable {
             }
         }
 
-        private void markVisited(Page page, String tree, int depth) throws CorruptionException {
+        private void markVisited(Page page, String treeName, int depth) throws CorruptionException {
             if (depth == MAX_DEPTH) {
-                throw page.corrupt(0, tree + " exceeds the maximum depth of " + MAX_DEPTH);
+                throw page.corruptionException(0, treeName + " exceeds the maximum depth of " + MAX_DEPTH);
             }
             if (depth > 0 && page.count == 0) {
-                throw page.corrupt(0, "page " + page.id + " of " + tree + " is empty");
+                throw page.corruptionException(0, "page " + page.id + " of " + treeName + " is empty");
             }
             // An inline page has no ID.
             if (page.id != 0) {
@@ -443,7 +448,7 @@ public final class BoltFile implements Closeable {
                 int to = from + page.bytes.size() / pageSize;
                 int overlap = visitedPages.nextSetBit(from);
                 if (overlap >= 0 && overlap < to) {
-                    throw page.corrupt(0, "page " + page.id + " is referenced more than once");
+                    throw page.corruptionException(0, "page " + page.id + " is referenced more than once");
                 }
                 visitedPages.set(from, to);
             }
@@ -452,23 +457,23 @@ public final class BoltFile implements Closeable {
         private void checkOrder(
                 Page page,
                 int index,
-                String tree,
+                String treeName,
                 @Nullable ByteString previousKey,
-                @Nullable ByteString low,
-                @Nullable ByteString high) {
+                @Nullable ByteString lowerBound,
+                @Nullable ByteString upperBound) {
             ByteString key = page.key(index);
             String problem;
             if (previousKey != null && KEY_ORDER.compare(key, previousKey) <= 0) {
                 problem = "is out of order";
-            } else if (low != null && KEY_ORDER.compare(key, low) < 0) {
+            } else if (lowerBound != null && KEY_ORDER.compare(key, lowerBound) < 0) {
                 problem = "is below its page's range";
-            } else if (high != null && KEY_ORDER.compare(key, high) >= 0) {
+            } else if (upperBound != null && KEY_ORDER.compare(key, upperBound) >= 0) {
                 problem = "is above its page's range";
             } else {
                 return;
             }
-            corruptions.accept(
-                    page.corrupt(index, "a key in " + tree + ' ' + problem).corruption());
+            corruptions.accept(page.corruptionException(index, "a key in " + treeName + ' ' + problem)
+                    .corruption());
         }
     }
 }

@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -117,34 +118,34 @@ public final class MvccStore {
 
     /** Returns the cluster version, or empty if it has not been decided yet. */
     public Optional<String> clusterVersion() throws IOException, CorruptionException {
-        return text(values("cluster").get("clusterVersion"));
+        return parseString(readBucket("cluster").get("clusterVersion"));
     }
 
     public Info info() throws IOException, CorruptionException {
-        BoltFile.Meta meta = file.meta();
-        Map<String, ByteString> values = values("meta");
+        BoltFile.Meta meta = file.parseMeta();
+        Map<String, ByteString> values = readBucket("meta");
 
         List<String> alarms = new ArrayList<>();
         walk("alarm", (key, value) -> alarms.add(parseAlarm(key)));
         long[] leases = {0};
         long leaseBytes = file.walk("lease", (key, value) -> leases[0]++, corruptions);
-        Compaction compaction = compaction();
+        Compaction compaction = readCompaction();
         return new Info(
                 file.path().toString(),
                 LockTable.system().isLocked(file.path()),
                 file.length(),
                 meta.pageSize(),
-                meta.highWater() * meta.pageSize(),
-                number(values.get("consistent_index")),
-                number(values.get("term")),
+                meta.highWaterMark() * meta.pageSize(),
+                parseLong(values.get("consistent_index")),
+                parseLong(values.get("term")),
                 latestRevision(compaction),
                 compaction.revision(),
                 compaction.finished(),
                 clusterVersion(),
-                text(values.get("storageVersion")),
-                ByteString.copyFrom(new byte[] {1}).equals(values("auth").get("authEnabled")),
-                values("authUsers").size(),
-                values("authRoles").size(),
+                parseString(values.get("storageVersion")),
+                ByteString.copyFrom(new byte[] {1}).equals(readBucket("auth").get("authEnabled")),
+                readBucket("authUsers").size(),
+                readBucket("authRoles").size(),
                 leases[0],
                 leaseBytes,
                 alarms);
@@ -180,14 +181,14 @@ public final class MvccStore {
     public Keys keys(OptionalLong requestedRevision, byte[] prefix) throws IOException, CorruptionException {
         long revision = resolveRevision(requestedRevision);
         ByteString keyPrefix = ByteString.copyFrom(prefix);
-        Map<ByteString, Key> latest = new HashMap<>();
+        Map<ByteString, Key> latestByKey = new HashMap<>();
         forEachChange(revision, change -> {
             if (change.key().startsWith(keyPrefix)) {
-                Key previous = latest.get(change.key());
+                Key previous = latestByKey.get(change.key());
                 // Copy the key, so that it does not retain its page.
                 byte[] name = previous == null ? change.key().toByteArray() : previous.name();
                 long olderBytes = previous == null ? 0 : previous.olderBytes() + name.length + previous.valueSize();
-                latest.put(
+                latestByKey.put(
                         UnsafeByteOperations.unsafeWrap(name),
                         new Key(
                                 name,
@@ -200,8 +201,8 @@ public final class MvccStore {
                                 olderBytes));
             }
         });
-        List<Key> keys = new ArrayList<>(latest.values());
-        latest.clear();
+        List<Key> keys = new ArrayList<>(latestByKey.values());
+        latestByKey.clear();
         keys.sort(Comparator.comparing(Key::name, Arrays::compareUnsigned));
         return new Keys(revision, keys);
     }
@@ -283,7 +284,7 @@ public final class MvccStore {
             if (lease != null) {
                 lease.keys().add(key.name());
             } else if (key.lease() != 0) {
-                corruptions.accept(file.corrupt(
+                corruptions.accept(file.corruptionException(
                                 0,
                                 "the key modified at revision " + key.modRevision() + " refers to missing lease "
                                         + HexFormat.of().toHexDigits(key.lease()))
@@ -359,7 +360,7 @@ public final class MvccStore {
         try {
             return value.isEmpty()
                     && key.size() == REVISION_BYTES
-                    && mainRevision(key) <= compaction().revision();
+                    && mainRevision(key) <= readCompaction().revision();
         } catch (CorruptionException e) {
             throw new IOException("found an empty entry, and cannot read the compact revision", e);
         }
@@ -367,7 +368,7 @@ public final class MvccStore {
 
     /** Returns the requested or latest revision, and verifies that the file contains it. */
     private long resolveRevision(OptionalLong requestedRevision) throws IOException, CorruptionException {
-        Compaction compaction = compaction();
+        Compaction compaction = readCompaction();
         long latest = latestRevision(compaction);
         long revision = requestedRevision.orElse(latest);
         if (revision < compaction.revision()) {
@@ -383,16 +384,19 @@ public final class MvccStore {
     /** The latest compaction. etcd rejects older revisions as soon as it is scheduled. */
     private record Compaction(long revision, boolean finished) {}
 
-    private Compaction compaction() throws IOException, CorruptionException {
-        long[] revisions = {0, 0};
+    private Compaction readCompaction() throws IOException, CorruptionException {
+        AtomicLong scheduledRevision = new AtomicLong();
+        AtomicLong finishedRevision = new AtomicLong();
         walk("meta", (key, value) -> {
             switch (key.toStringUtf8()) {
-                case "scheduledCompactRev" -> revisions[0] = mainRevision(value);
-                case "finishedCompactRev" -> revisions[1] = mainRevision(value);
+                case "scheduledCompactRev" -> scheduledRevision.set(mainRevision(value));
+                case "finishedCompactRev" -> finishedRevision.set(mainRevision(value));
                 default -> {}
             }
         });
-        return new Compaction(Math.max(revisions[0], revisions[1]), revisions[0] <= revisions[1]);
+        return new Compaction(
+                Math.max(scheduledRevision.get(), finishedRevision.get()),
+                scheduledRevision.get() <= finishedRevision.get());
     }
 
     /** Returns the revision of the last entry or, if that is corrupt, of the last readable entry. */
@@ -402,7 +406,8 @@ public final class MvccStore {
         try {
             Optional<ByteString> last = file.lastKey("key");
             if (last.isEmpty() || isRevision(last.get())) {
-                return Math.max(latest[0], last.map(MvccStore::bigEndian).orElse(0L));
+                return Math.max(
+                        latest[0], last.map(MvccStore::readBigEndianLong).orElse(0L));
             }
         } catch (CorruptionException ignored) {
             // Fall back to a full scan, which reports the corruption.
@@ -416,7 +421,7 @@ public final class MvccStore {
     }
 
     /** Loads a small bucket into a map. */
-    private Map<String, ByteString> values(String bucket) throws IOException, CorruptionException {
+    private Map<String, ByteString> readBucket(String bucket) throws IOException, CorruptionException {
         Map<String, ByteString> values = new HashMap<>();
         walk(bucket, (key, value) -> values.put(key.toStringUtf8(), value));
         return values;
@@ -435,10 +440,10 @@ public final class MvccStore {
         if (!isRevision(key)) {
             throw new IOException("malformed revision: expected 17 bytes (18 for a tombstone) with a '_' separator");
         }
-        return bigEndian(key);
+        return readBigEndianLong(key);
     }
 
-    private static long bigEndian(ByteString bytes) {
+    private static long readBigEndianLong(ByteString bytes) {
         return bytes.asReadOnlyByteBuffer().getLong();
     }
 
@@ -475,7 +480,7 @@ public final class MvccStore {
     private static Lease parseLease(ByteString key, ByteString value) throws IOException {
         ProtoMessage lease = new ProtoMessage(value);
         long id = lease.number(1);
-        if (key.size() != Long.BYTES || id != bigEndian(key)) {
+        if (key.size() != Long.BYTES || id != readBigEndianLong(key)) {
             throw new IOException("lease " + HexFormat.of().toHexDigits(id) + " is stored under the wrong key");
         }
         return new Lease(id, lease.number(2), new ArrayList<>());
@@ -489,11 +494,13 @@ public final class MvccStore {
         return name + " of member " + Long.toHexString(alarm.number(1));
     }
 
-    private static OptionalLong number(@Nullable ByteString value) {
-        return value == null || value.size() != Long.BYTES ? OptionalLong.empty() : OptionalLong.of(bigEndian(value));
+    private static OptionalLong parseLong(@Nullable ByteString value) {
+        return value == null || value.size() != Long.BYTES
+                ? OptionalLong.empty()
+                : OptionalLong.of(readBigEndianLong(value));
     }
 
-    private static Optional<String> text(@Nullable ByteString value) {
+    private static Optional<String> parseString(@Nullable ByteString value) {
         return Optional.ofNullable(value).map(ByteString::toStringUtf8);
     }
 }

@@ -22,8 +22,8 @@ final class Page {
     private static final int ELEMENT_BYTES = 16;
 
     /**
-     * Enough for thousands of etcd's short keys. Must be small, because all branches on the path to a leaf are in
-     * memory at once.
+     * Large enough for thousands of etcd's short keys, but small enough to hold all branch pages on the path to a leaf
+     * in memory.
      */
     private static final int MAX_BRANCH_BYTES = 1 << 20;
 
@@ -48,14 +48,16 @@ final class Page {
         this.bytes = bytes;
         this.buffer = littleEndian(bytes);
         if (bytes.size() < HEADER_BYTES) {
-            throw corruptAt(0, "page is too short (" + bytes.size() + " bytes)");
+            throw corruptionExceptionAtOffset(0, "page is too short (" + bytes.size() + " bytes)");
         }
         if (buffer.getLong(0) != id) {
-            throw corruptAt(0, "page " + id + " has a mismatched ID: " + Long.toUnsignedString(buffer.getLong(0)));
+            throw corruptionExceptionAtOffset(
+                    0, "page " + id + " has a mismatched ID: " + Long.toUnsignedString(buffer.getLong(0)));
         }
         int flags = buffer.getShort(8) & 0xffff;
         if (flags != LEAF && flags != BRANCH) {
-            throw corruptAt(8, "page " + id + " has type " + describeType(flags) + ", expected leaf or branch");
+            throw corruptionExceptionAtOffset(
+                    8, "page " + id + " has type " + describeType(flags) + ", expected leaf or branch");
         }
         this.leaf = flags == LEAF;
         this.count = buffer.getShort(10) & 0xffff;
@@ -64,13 +66,13 @@ final class Page {
 
     private void checkElements() throws CorruptionException {
         if (!leaf && (count == 0 || bytes.size() > MAX_BRANCH_BYTES)) {
-            throw corruptAt(
+            throw corruptionExceptionAtOffset(
                     10,
                     "branch page " + id + " has an invalid size (" + bytes.size() + " bytes, " + count + " children)");
         }
         long end = HEADER_BYTES + (long) count * ELEMENT_BYTES;
         if (end > bytes.size()) {
-            throw corruptAt(10, "page " + id + " is too small for its " + count + " elements");
+            throw corruptionExceptionAtOffset(10, "page " + id + " is too small for its " + count + " elements");
         }
         // Invariant: the preceding elements do not overlap, and none extends past end.
         for (int index = 0; index < count; index++) {
@@ -78,7 +80,7 @@ final class Page {
             long length = keyLength(index) + valueLength(index);
             // An empty element may be anywhere within the page.
             if ((length > 0 && start < end) || length > bytes.size() - start) {
-                throw corrupt(
+                throw corruptionException(
                         index,
                         "element " + index + " of page " + id + " (bytes " + start + " to " + (start + length)
                                 + ") is out of bounds or overlaps another");
@@ -150,15 +152,15 @@ final class Page {
         try {
             visitor.visit(key(index), value(index));
         } catch (IOException e) {
-            throw corrupt(index, String.valueOf(e.getMessage()));
+            throw corruptionException(index, String.valueOf(e.getMessage()));
         }
     }
 
-    CorruptionException corrupt(int index, String problem) {
-        return corruptAt(elementOffset(index), problem);
+    CorruptionException corruptionException(int index, String problem) {
+        return corruptionExceptionAtOffset(elementOffset(index), problem);
     }
 
-    private CorruptionException corruptAt(int position, String problem) {
+    private CorruptionException corruptionExceptionAtOffset(int position, String problem) {
         return new CorruptionException(new Corruption(file.toString(), offset + position, problem));
     }
 }

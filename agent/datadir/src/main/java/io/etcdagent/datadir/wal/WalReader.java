@@ -73,7 +73,7 @@ public final class WalReader implements Closeable {
 
     private ByteBuffer buffer = ByteBuffer.allocate(BUFFER_BYTES).order(ByteOrder.LITTLE_ENDIAN);
     private @Nullable Metadata metadata;
-    private @Nullable OpenSegment current;
+    private @Nullable OpenSegment currentSegment;
     private WalPosition position = new WalPosition("", 0);
     private boolean finished;
     private @Nullable WalCorruption corruption;
@@ -128,7 +128,7 @@ public final class WalReader implements Closeable {
     public Optional<WalRecord> next() throws IOException {
         while (!finished) {
             try {
-                OpenSegment segment = current == null ? openNextSegment() : current;
+                OpenSegment segment = currentSegment == null ? openNextSegment() : currentSegment;
                 Optional<WalRecord> record = next(segment);
                 if (record.isPresent()) {
                     return record;
@@ -149,16 +149,16 @@ public final class WalReader implements Closeable {
         String previous = position.segment();
         String name = remainingSegments.remove();
         position = new WalPosition(name, 0);
-        if (!previous.isEmpty() && sequence(name) != sequence(previous) + 1) {
+        if (!previous.isEmpty() && parseSequenceNumber(name) != parseSequenceNumber(previous) + 1) {
             throw new BadRecordException(
                     Kind.SEGMENT_MISSING, 0, "missing segment: " + previous + " is followed by " + name);
         }
         OpenSegment segment = new OpenSegment(name, MemberFiles.open(directory.resolve(name)));
-        current = segment;
+        currentSegment = segment;
         return segment;
     }
 
-    private static long sequence(String name) {
+    private static long parseSequenceNumber(String name) {
         return Long.parseUnsignedLong(name.substring(0, 16), 16);
     }
 
@@ -201,7 +201,7 @@ public final class WalReader implements Closeable {
      * a live WAL, followed only by zeros.
      */
     private void stop(BadRecordException error) throws IOException {
-        OpenSegment segment = current;
+        OpenSegment segment = currentSegment;
         boolean isTornTail = error.torn && remainingSegments.isEmpty();
         if (!live || !isTornTail || segment == null || !segment.isZero(error.end, segment.size)) {
             corruption = new WalCorruption(
@@ -216,9 +216,9 @@ public final class WalReader implements Closeable {
     }
 
     private void closeSegment() throws IOException {
-        OpenSegment segment = current;
+        OpenSegment segment = currentSegment;
         if (segment != null) {
-            current = null;
+            currentSegment = null;
             position = new WalPosition(segment.name, segment.offset);
             segment.channel.close();
         }
@@ -292,7 +292,7 @@ public final class WalReader implements Closeable {
                     return Optional.empty();
                 }
                 if (remaining < FRAME_BYTES) {
-                    throw truncated("truncated record header: only " + remaining + " bytes remain");
+                    throw truncatedRecordException("truncated record header: only " + remaining + " bytes remain");
                 }
                 int frame = load(offset, FRAME_BYTES);
                 long header = buffer.getLong(frame);
@@ -303,7 +303,7 @@ public final class WalReader implements Closeable {
                 long length = header & LENGTH_MASK;
                 long padding = header < 0 ? (header >>> 56) & 7 : 0;
                 if (length > remaining - FRAME_BYTES - padding) {
-                    throw truncated("truncated record: expected " + length + " bytes, but only "
+                    throw truncatedRecordException("truncated record: expected " + length + " bytes, but only "
                             + (remaining - FRAME_BYTES) + " remain"
                             + (length >= LEGACY_MAX_RECORD_BYTES
                                     ? " (etcd before 3.5.5 refuses to start with a record this large)"
@@ -317,7 +317,7 @@ public final class WalReader implements Closeable {
             return record;
         }
 
-        private BadRecordException truncated(String problem) {
+        private BadRecordException truncatedRecordException(String problem) {
             return new BadRecordException(Kind.TRUNCATED, offset, problem, size, true);
         }
 
@@ -393,8 +393,8 @@ public final class WalReader implements Closeable {
             }
         }
 
-        private static String describeMalformed(InvalidProtocolBufferException e) {
-            return "malformed record: " + e.getMessage();
+        private static String describeMalformed(InvalidProtocolBufferException error) {
+            return "malformed record: " + error.getMessage();
         }
 
         private void requireSameMember(WalRecord record) throws BadRecordException {

@@ -57,7 +57,7 @@ public record WalSummary(
 
         /** Appends an entry, which replaces all entries at or after its index (Raft, section 5.3). */
         private Entries append(long index, long term) {
-            return isLess(index, firstIndex) || isLess(lastIndex + 1, index)
+            return isLessUnsigned(index, firstIndex) || isLessUnsigned(lastIndex + 1, index)
                     ? new Entries(index, term, index, term)
                     : new Entries(firstIndex, index == firstIndex ? term : firstTerm, index, term);
         }
@@ -113,11 +113,11 @@ public record WalSummary(
         return Long.parseUnsignedLong(name.substring(17 * fieldIndex, 17 * fieldIndex + 16), 16);
     }
 
-    private static boolean isLess(long a, long b) {
+    private static boolean isLessUnsigned(long a, long b) {
         return Long.compareUnsigned(a, b) < 0;
     }
 
-    private static String unsigned(long number) {
+    private static String formatUnsigned(long number) {
         return Long.toUnsignedString(number);
     }
 
@@ -162,17 +162,19 @@ public record WalSummary(
             long commit = hardState == null ? 0 : hardState.commit();
             Optional<String> start = startSnapshot(commit);
             long snapshotIndex = start.map(name -> parseNameField(name, 1)).orElse(0L);
-            long last =
-                    entries == null || isLess(entries.lastIndex(), snapshotIndex) ? snapshotIndex : entries.lastIndex();
+            long lastIndex = entries == null || isLessUnsigned(entries.lastIndex(), snapshotIndex)
+                    ? snapshotIndex
+                    : entries.lastIndex();
             if (identity == null && reader.corruption().isEmpty()) {
                 addFatal(Kind.METADATA, reader.position(), "the WAL has no metadata record (member and cluster ID)");
             }
             checkStart(reader.firstSegment(), start, snapshotIndex);
-            if (isLess(last, commit)) {
+            if (isLessUnsigned(lastIndex, commit)) {
                 addFatal(
                         Kind.COMMIT_BEYOND_END,
                         reader.position(),
-                        "the commit index is " + unsigned(commit) + ", but the WAL ends at index " + unsigned(last));
+                        "the commit index is " + formatUnsigned(commit) + ", but the WAL ends at index "
+                                + formatUnsigned(lastIndex));
             }
             return new WalSummary(
                     files.wal().toString(),
@@ -185,14 +187,14 @@ public record WalSummary(
                     reader.position(),
                     corruptions,
                     start,
-                    last,
+                    lastIndex,
                     corruptions.stream().noneMatch(corruption -> corruption.etcdAction() == EtcdAction.REFUSE));
         }
 
         /** Returns the latest snapshot that is recorded in the WAL, committed and valid. */
         private Optional<String> startSnapshot(long commit) throws IOException {
             for (String name : snapshots) {
-                if (snapshotsInLog.contains(name) && !isLess(commit, parseNameField(name, 1))) {
+                if (snapshotsInLog.contains(name) && !isLessUnsigned(commit, parseNameField(name, 1))) {
                     Path file = files.snap().resolve(name);
                     if (hasValidChecksum(file)) {
                         return Optional.of(name);
@@ -228,15 +230,16 @@ public record WalSummary(
          */
         private void checkStart(String segment, Optional<String> start, long snapshotIndex) {
             long segmentIndex = parseNameField(segment, 1);
-            long first = entries == null ? segmentIndex : entries.firstIndex();
-            if (isLess(snapshotIndex, segmentIndex) || isLess(snapshotIndex + 1, first)) {
+            long firstIndex = entries == null ? segmentIndex : entries.firstIndex();
+            if (isLessUnsigned(snapshotIndex, segmentIndex) || isLessUnsigned(snapshotIndex + 1, firstIndex)) {
                 addFatal(
                         Kind.MISSING_START,
                         new WalPosition(segment, 0),
-                        "the WAL starts at index " + unsigned(isLess(segmentIndex, first) ? first : segmentIndex)
+                        "the WAL starts at index "
+                                + formatUnsigned(isLessUnsigned(segmentIndex, firstIndex) ? firstIndex : segmentIndex)
                                 + ", but "
                                 + (start.isPresent()
-                                        ? "the latest usable snapshot is at index " + unsigned(snapshotIndex)
+                                        ? "the latest usable snapshot is at index " + formatUnsigned(snapshotIndex)
                                         : "no snapshot covers the earlier entries"));
             }
         }

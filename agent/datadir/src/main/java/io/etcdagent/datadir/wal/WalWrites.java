@@ -98,17 +98,16 @@ public final class WalWrites {
     }
 
     /** Counts the writes in the index range {@code (after, upTo]}. Missing entries count as writes. */
-    public long count(long after, long upTo) {
-        if (upTo <= after) {
+    public long count(long fromExclusive, long toInclusive) {
+        if (toInclusive <= fromExclusive) {
             return 0;
         }
-        long from = Math.max(after + 1, firstIndex);
-        long to = Math.min(upTo, lastIndex);
-        long present = Math.max(0, to - from + 1);
-        return upTo
-                - after
-                - present
-                + (present == 0 ? 0 : writes.get(bit(from), bit(to) + 1).cardinality());
+        long from = Math.max(fromExclusive + 1, firstIndex);
+        long to = Math.min(toInclusive, lastIndex);
+        long presentCount = Math.max(0, to - from + 1);
+        long missingCount = toInclusive - fromExclusive - presentCount;
+        return missingCount
+                + (presentCount == 0 ? 0 : writes.get(bit(from), bit(to) + 1).cardinality());
     }
 
     /**
@@ -116,7 +115,7 @@ public final class WalWrites {
      *
      * @param latestTerm the cluster's latest term; uncommitted entries from earlier terms may have been replaced
      */
-    public long unchangedUpTo(long index, long latestTerm) {
+    public long lastUnchangedIndex(long index, long latestTerm) {
         long limit = lastTerm >= latestTerm ? lastIndex : Math.min(commitIndex, lastIndex);
         if (index + 1 < firstIndex || index >= limit) {
             return index;

@@ -45,15 +45,15 @@ class BoltFileTest {
     void open_oneCorruptMetaPage_usesTheOther() throws Exception {
         byte[] validBytes = writer(4096, 10).bucket("b", entries(10, 10)).write();
         try (BoltFile boltFile = BoltFile.open(writeFile(validBytes))) {
-            assertEquals(7, boltFile.meta().transaction(), "the newer meta page wins");
+            assertEquals(7, boltFile.parseMeta().transactionId(), "the newer meta page wins");
         }
         for (int page = 0; page < 2; page++) {
             byte[] bytes = validBytes.clone();
             bytes[page * 4096 + 16 + 40] ^= 1;
             Path file = writeFile(bytes);
             try (BoltFile boltFile = BoltFile.open(file)) {
-                assertEquals(7 - page, boltFile.meta().transaction());
-                assertEquals(4096, boltFile.meta().pageSize());
+                assertEquals(7 - page, boltFile.parseMeta().transactionId());
+                assertEquals(4096, boltFile.parseMeta().pageSize());
             }
             assertEquals(keys(10), read(file, "b"));
             List<String> findings = check(file);
@@ -108,7 +108,7 @@ class BoltFileTest {
 
     /** Covers files that operators commonly mistake for a database file. */
     @ParameterizedTest
-    @CsvSource({"'', the file is empty", "PK\3\4 and so on, the file is compressed; decompress it with unzip first"})
+    @CsvSource({"'', the file is empty", "PK\3\4 content, the file is compressed; decompress it with unzip first"})
     void open_otherFileFormat_namesTheFormat(String content, String problem) throws Exception {
         Path file = writeFile(content.getBytes(StandardCharsets.ISO_8859_1));
         assertEquals(
@@ -132,8 +132,8 @@ class BoltFileTest {
     }
 
     /** Returns a writer that already contains the buckets that etcd requires. */
-    private static BoltFileWriter writer(int pageSize, int perPage) {
-        return new BoltFileWriter(pageSize, perPage)
+    private static BoltFileWriter writer(int pageSize, int elementsPerPage) {
+        return new BoltFileWriter(pageSize, elementsPerPage)
                 .inlineBucket("key", List.of())
                 .inlineBucket("meta", List.of());
     }

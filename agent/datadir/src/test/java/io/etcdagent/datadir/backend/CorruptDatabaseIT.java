@@ -43,7 +43,7 @@ class CorruptDatabaseIT {
             try (BoltFile file = BoltFile.open(etcd.databaseFile())) {
                 validBytes = Arrays.copyOf(
                         Files.readAllBytes(etcd.databaseFile()),
-                        (int) file.meta().highWater() * PAGE_BYTES);
+                        (int) file.parseMeta().highWaterMark() * PAGE_BYTES);
             }
         }
         assertTrue(isValid(validBytes));
@@ -77,17 +77,17 @@ class CorruptDatabaseIT {
 
     @Test
     void read_flippedBytes_throwsOnlyCorruptionException() throws IOException {
-        int detected = 0;
-        int region = 64;
-        for (int offset = 0; offset + region <= validBytes.length; offset += region) {
+        int detectedCount = 0;
+        int regionBytes = 64;
+        for (int offset = 0; offset + regionBytes <= validBytes.length; offset += regionBytes) {
             byte[] bytes = validBytes.clone();
-            for (int i = offset; i < offset + region; i++) {
+            for (int i = offset; i < offset + regionBytes; i++) {
                 bytes[i] = (byte) ~bytes[i];
             }
-            detected += isValid(bytes) ? 0 : 1;
+            detectedCount += isValid(bytes) ? 0 : 1;
         }
         // Corruption in values and unused pages is undetectable.
-        assertTrue(detected > validBytes.length / region / 20, "detected only " + detected);
+        assertTrue(detectedCount > validBytes.length / regionBytes / 20, "detected only " + detectedCount);
     }
 
     @Test
@@ -100,15 +100,15 @@ class CorruptDatabaseIT {
     @Test
     void read_randomCorruption_throwsOnlyCorruptionException() throws IOException {
         Random random = new Random(4711);
-        int detected = 0;
+        int detectedCount = 0;
         for (int run = 0; run < 5000; run++) {
             byte[] bytes = validBytes.clone();
             for (int remaining = random.nextInt(4); remaining >= 0; remaining--) {
                 corrupt(bytes, random);
             }
-            detected += isValid(bytes) ? 0 : 1;
+            detectedCount += isValid(bytes) ? 0 : 1;
         }
-        assertTrue(detected > 500, "detected only " + detected);
+        assertTrue(detectedCount > 500, "detected only " + detectedCount);
     }
 
     private static void corrupt(byte[] bytes, Random random) {

@@ -51,17 +51,17 @@ class MvccStoreIT {
     void read_matchesResponsesOfRunningEtcd() throws Exception {
         try (EtcdFixture etcd = new EtcdFixture()) {
             RandomWrites writes = new RandomWrites(etcd, 7);
-            long first = writes.put(KEY_COUNT);
+            long firstRevision = writes.put(KEY_COUNT);
             writes.put(KEY_COUNT);
-            assertMatchesEtcd(etcd, first);
-            etcd.compact(first);
-            long second = writes.put(KEY_COUNT);
-            assertMatchesEtcd(etcd, first);
-            assertOutOfRangeRevisionsFail(etcd, first, second);
+            assertMatchesEtcd(etcd, firstRevision);
+            etcd.compact(firstRevision);
+            long secondRevision = writes.put(KEY_COUNT);
+            assertMatchesEtcd(etcd, firstRevision);
+            assertOutOfRangeRevisionsFail(etcd, firstRevision, secondRevision);
 
             long unusedLease = etcd.grantLease(77);
             writes.put(KEY_COUNT);
-            assertMatchesEtcd(etcd, second);
+            assertMatchesEtcd(etcd, secondRevision);
             Map<Long, Set<String>> expectedLeases = new TreeMap<>();
             writes.leases().forEach(lease -> expectedLeases.put(lease, new TreeSet<>()));
             expectedLeases.put(unusedLease, new TreeSet<>());
@@ -73,8 +73,8 @@ class MvccStoreIT {
                 }
             }
             String member = Long.toHexString(etcd.status().getHeader().getMemberId());
-            String removed = etcd.ctl().addLearner("m2", "http://127.0.0.1:2", TIMEOUT);
-            etcd.ctl().removeMember(removed, TIMEOUT);
+            String removedId = etcd.ctl().addLearner("m2", "http://127.0.0.1:2", TIMEOUT);
+            etcd.ctl().removeMember(removedId, TIMEOUT);
             String learner = etcd.ctl().addLearner("m3", "http://127.0.0.1:3", TIMEOUT);
             etcd.member().stop();
 
@@ -89,15 +89,15 @@ class MvccStoreIT {
             }
             assertEquals(expectedLeases, actual);
             MvccStore.Members members = read(etcd.databaseFile(), MvccStore::members);
-            assertEquals(List.of(removed), members.removed());
+            assertEquals(List.of(removedId), members.removed());
             assertEquals(
                     Set.of(member + " false " + etcd.member().peerUrl(), learner + " true http://127.0.0.1:3"),
                     members.members().stream()
-                            .map(stored -> stored.id() + " " + stored.learner() + " "
-                                    + stored.peerUrls().get(0))
+                            .map(storedMember -> storedMember.id() + " " + storedMember.learner() + " "
+                                    + storedMember.peerUrls().get(0))
                             .collect(Collectors.toSet()));
             MvccStore.Info info = read(etcd.databaseFile(), MvccStore::info);
-            assertEquals(first, info.compacted());
+            assertEquals(firstRevision, info.compacted());
             assertTrue(info.compactionFinished());
             assertTrue(info.consistentIndex().orElseThrow() > info.revision());
             BoltCheck.CheckResult check = read(etcd.databaseFile(), MvccStore::check);
@@ -105,10 +105,10 @@ class MvccStoreIT {
         }
     }
 
-    private static void assertOutOfRangeRevisionsFail(EtcdFixture etcd, long first, long latest) {
+    private static void assertOutOfRangeRevisionsFail(EtcdFixture etcd, long firstRevision, long latest) {
         assertEquals(
-                "revision " + (first - 1) + " has been compacted; the oldest available is " + first,
-                assertThrows(IOException.class, () -> keys(etcd.databaseFile(), first - 1))
+                "revision " + (firstRevision - 1) + " has been compacted; the oldest available is " + firstRevision,
+                assertThrows(IOException.class, () -> keys(etcd.databaseFile(), firstRevision - 1))
                         .getMessage());
         assertEquals(
                 "revision " + (latest + 1) + " is not in this file; the latest is " + latest,
@@ -124,8 +124,8 @@ class MvccStoreIT {
                 "all writes are committed",
                 TIMEOUT,
                 () -> read(etcd.databaseFile(), MvccStore::info).revision() == latest);
-        assertEquals(withoutValues(etcd.keys(latest)), keys(etcd.databaseFile(), latest));
-        assertEquals(withoutValues(etcd.keys(olderRevision)), keys(etcd.databaseFile(), olderRevision));
+        assertEquals(describeKeys(etcd.keys(latest)), keys(etcd.databaseFile(), latest));
+        assertEquals(describeKeys(etcd.keys(olderRevision)), keys(etcd.databaseFile(), olderRevision));
         KeyValue mostModified = Collections.max(etcd.keys(latest), Comparator.comparing(KeyValue::getVersion));
         List<KeyValue> expected = new ArrayList<>(List.of(mostModified));
         while (expected.get(0).getVersion() > 1 && expected.get(0).getModRevision() > olderRevision) {
@@ -148,7 +148,7 @@ class MvccStoreIT {
                         .toList());
     }
 
-    private static List<String> withoutValues(List<KeyValue> keys) {
+    private static List<String> describeKeys(List<KeyValue> keys) {
         return keys.stream()
                 .map(key -> latin1(key.getKey().toByteArray())
                         + ' '
@@ -207,9 +207,10 @@ class MvccStoreIT {
 
     @Test
     void read_revisionBumpEntry_isIgnored() throws Exception {
-        StoreWriter store = new StoreWriter().put("a", "1").bump(1000).put("b", "2");
+        StoreWriter store = new StoreWriter().put("a", "1").bumpRevision(1000).put("b", "2");
         Path file = Files.write(
-                directory.resolve("db"), store.bump(1000).compacted(2003).write());
+                directory.resolve("db"),
+                store.bumpRevision(1000).markCompacted(2003).write());
 
         assertEquals(List.of(), read(file, MvccStore::check).corruptions());
         assertEquals(2003, read(file, MvccStore::info).revision());
@@ -221,7 +222,7 @@ class MvccStoreIT {
     void check_emptyEntryAfterCompaction_reportsCorruption() throws Exception {
         Path file = Files.write(
                 directory.resolve("db"),
-                new StoreWriter().put("a", "1").compacted(2).bump(1).write());
+                new StoreWriter().put("a", "1").markCompacted(2).bumpRevision(1).write());
 
         assertEquals(1, read(file, MvccStore::check).corruptions().size());
     }
@@ -229,20 +230,20 @@ class MvccStoreIT {
     /** Simulates commits by alternating the file between a one-key and a 300-key database. */
     @Test
     void read_concurrentCommits_retriesThenFails() throws Exception {
-        byte[] before = new StoreWriter().put("before", "1").write();
+        byte[] smallDatabase = new StoreWriter().put("before", "1").write();
         StoreWriter largeStore = new StoreWriter();
         for (int number = 100; number < 400; number++) {
             largeStore.put("after-" + number, "1");
         }
-        byte[] after = largeStore.write();
-        Path file = Files.write(directory.resolve("db"), before);
+        byte[] largeDatabase = largeStore.write();
+        Path file = Files.write(directory.resolve("db"), smallDatabase);
         int[] attempts = {0};
 
         List<MvccStore.Key> keys = read(file, store -> {
             List<MvccStore.Key> actual =
                     store.keys(OptionalLong.empty(), new byte[0]).keys();
             if (attempts[0]++ == 0) {
-                Files.write(file, after);
+                Files.write(file, largeDatabase);
             }
             return actual;
         });
@@ -251,7 +252,9 @@ class MvccStoreIT {
 
         String message = String.valueOf(assertThrows(
                         IOException.class,
-                        () -> read(file, store -> Files.write(file, attempts[0]++ % 2 == 0 ? before : after)))
+                        () -> read(
+                                file,
+                                store -> Files.write(file, attempts[0]++ % 2 == 0 ? smallDatabase : largeDatabase)))
                 .getMessage());
         assertTrue(message.contains("etcd-agentctl snapshot"), message);
         assertEquals(5, attempts[0]);

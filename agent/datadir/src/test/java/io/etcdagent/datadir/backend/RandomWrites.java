@@ -38,11 +38,11 @@ final class RandomWrites {
         int remaining = count;
         while (remaining > 0) {
             TxnRequest.Builder writes = TxnRequest.newBuilder();
-            Set<String> touched = new HashSet<>();
+            Set<String> touchedKeys = new HashSet<>();
             for (int n = 0; n < OPS_PER_TRANSACTION; n++) {
                 int choice = random.nextInt(10);
                 byte[] key = choice < 7 || keys.isEmpty() ? newKey() : keys.get(random.nextInt(keys.size()));
-                if (!touched.add(new String(key, StandardCharsets.ISO_8859_1))) {
+                if (!touchedKeys.add(new String(key, StandardCharsets.ISO_8859_1))) {
                     continue;
                 }
                 if (choice == 9) {

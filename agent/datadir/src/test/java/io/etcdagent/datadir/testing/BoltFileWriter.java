@@ -61,7 +61,7 @@ public final class BoltFileWriter {
 
     /** Adds a bucket with its own pages. */
     public BoltFileWriter bucket(String name, List<Entry> entries) {
-        long root = tree(leafElements(entries));
+        long root = writeTree(leafElements(entries));
         buckets.put(
                 name,
                 ByteBuffer.allocate(16)
@@ -74,7 +74,7 @@ public final class BoltFileWriter {
 
     /** Adds an inline bucket. */
     public BoltFileWriter inlineBucket(String name, List<Entry> entries) {
-        byte[] page = page(0, LEAF, leafElements(entries), 0);
+        byte[] page = encodePage(0, LEAF, leafElements(entries), 0);
         buckets.put(
                 name,
                 ByteBuffer.allocate(16 + page.length)
@@ -89,15 +89,15 @@ public final class BoltFileWriter {
         List<Element> elements = new ArrayList<>();
         buckets.forEach((name, value) ->
                 elements.add(new Element(Entry.of(name.getBytes(StandardCharsets.UTF_8), value), 0, true)));
-        long root = tree(elements);
+        long root = writeTree(elements);
         return ByteBuffer.allocate(2 * pageSize + pages.size())
-                .put(meta(0, root, 6))
-                .put(meta(1, root, 7))
+                .put(encodeMeta(0, root, 6))
+                .put(encodeMeta(1, root, 7))
                 .put(pages.toByteArray())
                 .array();
     }
 
-    private byte[] meta(int page, long root, long transaction) {
+    private byte[] encodeMeta(int page, long root, long transaction) {
         byte[] bytes = allocate(page, META, pageSize);
         ByteBuffer meta = writeHeader(bytes, page, META, 0);
         meta.putInt(0xED0CDAED).putInt(2).putInt(pageSize).putInt(0);
@@ -118,19 +118,19 @@ public final class BoltFileWriter {
                 .toList();
     }
 
-    private long tree(List<Element> leafElements) {
-        List<Element> level = level(LEAF, leafElements);
+    private long writeTree(List<Element> leafElements) {
+        List<Element> level = writeLevel(LEAF, leafElements);
         while (level.size() > 1) {
-            level = level(BRANCH, level);
+            level = writeLevel(BRANCH, level);
         }
         return level.get(0).child();
     }
 
-    private List<Element> level(int type, List<Element> elements) {
+    private List<Element> writeLevel(int type, List<Element> elements) {
         List<Element> parents = new ArrayList<>();
         for (int i = 0; i == 0 || i < elements.size(); i += elementsPerPage) {
             List<Element> pageElements = elements.subList(i, Math.min(elements.size(), i + elementsPerPage));
-            long id = append(page(nextPage, type, pageElements, pageSize));
+            long id = append(encodePage(nextPage, type, pageElements, pageSize));
             String first =
                     pageElements.isEmpty() ? "" : pageElements.get(0).entry().key();
             parents.add(new Element(new Entry(first, ""), id, false));
@@ -138,9 +138,9 @@ public final class BoltFileWriter {
         return parents;
     }
 
-    private byte[] page(long id, int type, List<Element> elements, int minLength) {
-        int data = HEADER_BYTES + ELEMENT_BYTES * elements.size();
-        int length = data;
+    private byte[] encodePage(long id, int type, List<Element> elements, int minLength) {
+        int dataOffset = HEADER_BYTES + ELEMENT_BYTES * elements.size();
+        int length = dataOffset;
         for (Element element : elements) {
             length += element.key().length + element.value().length;
         }
@@ -149,7 +149,7 @@ public final class BoltFileWriter {
         for (Element element : elements) {
             byte[] key = element.key();
             byte[] value = element.value();
-            int position = data - page.position();
+            int position = dataOffset - page.position();
             if (type == LEAF) {
                 page.putInt(element.bucket() ? 1 : 0)
                         .putInt(position)
@@ -158,8 +158,8 @@ public final class BoltFileWriter {
             } else {
                 page.putInt(position).putInt(key.length).putLong(element.child());
             }
-            page.put(data, key).put(data + key.length, value);
-            data += key.length + value.length;
+            page.put(dataOffset, key).put(dataOffset + key.length, value);
+            dataOffset += key.length + value.length;
         }
         return bytes;
     }

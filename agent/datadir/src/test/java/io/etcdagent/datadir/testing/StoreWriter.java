@@ -22,10 +22,11 @@ public final class StoreWriter {
     private final List<Entry> changes = new ArrayList<>();
     private final List<Entry> leases = new ArrayList<>();
     private final List<Entry> meta = new ArrayList<>();
-    private final Map<String, long[]> states = new HashMap<>();
+    private final Map<String, KeyState> states = new HashMap<>();
     private long revision = 1;
     private String member = "217b5e7b1";
 
+    private record KeyState(long createRevision, long version) {}
     /** Sets the ID of the only member, in hexadecimal. */
     public StoreWriter member(String id) {
         member = id;
@@ -38,13 +39,14 @@ public final class StoreWriter {
 
     public StoreWriter put(String key, byte[] value, long lease) {
         revision++;
-        long[] state = states.computeIfAbsent(key, ignored -> new long[] {revision, 0});
-        state[1]++;
+        KeyState previous = states.getOrDefault(key, new KeyState(revision, 0));
+        KeyState state = new KeyState(previous.createRevision(), previous.version() + 1);
+        states.put(key, state);
         byte[] message = message(
                 bytes(1, key.getBytes(StandardCharsets.ISO_8859_1)),
-                number(2, state[0]),
+                number(2, state.createRevision()),
                 number(3, revision),
-                number(4, state[1]),
+                number(4, state.version()),
                 bytes(5, value),
                 lease == 0 ? new byte[0] : number(6, lease));
         changes.add(Entry.of(revisionKey(revision, ""), message));
@@ -58,8 +60,8 @@ public final class StoreWriter {
         return this;
     }
 
-    /** Adds the entry without a value that {@code snapshot restore --bump-revision} writes. */
-    public StoreWriter bump(long amount) {
+    /** Adds the empty entry that {@code snapshot restore --bump-revision} writes. */
+    public StoreWriter bumpRevision(long amount) {
         revision += amount;
         changes.add(Entry.of(revisionKey(revision, ""), new byte[0]));
         return this;
@@ -71,7 +73,7 @@ public final class StoreWriter {
     }
 
     /** Marks a revision as compacted without removing any entries. */
-    public StoreWriter compacted(long compactRevision) {
+    public StoreWriter markCompacted(long compactRevision) {
         for (String name : List.of("scheduledCompactRev", "finishedCompactRev")) {
             meta.add(Entry.of(name.getBytes(StandardCharsets.UTF_8), revisionKey(compactRevision, "")));
         }

@@ -62,8 +62,8 @@ public final class WalWriter {
         name = String.format("%016x-%016x.wal", sequence, index);
         segment = new ByteArrayOutputStream();
         boundaries.clear();
-        record(CHECKSUM, new byte[0], false);
-        record(METADATA, message(number(1, member), number(2, cluster)), true);
+        writeRecord(CHECKSUM, new byte[0], false);
+        writeRecord(METADATA, message(number(1, member), number(2, cluster)), true);
     }
 
     /** Rotates to the next segment. */
@@ -144,11 +144,11 @@ public final class WalWriter {
 
     /** Adds an arbitrary record with a valid checksum. */
     public WalWriter raw(int type, byte[] data) {
-        record(type, data, true);
+        writeRecord(type, data, true);
         return this;
     }
 
-    private void record(int type, byte[] data, boolean withData) {
+    private void writeRecord(int type, byte[] data, boolean withData) {
         boundaries.add(segment.size());
         digest.update(data);
         byte[] body = message(number(1, type), number(2, digest.getValue()), withData ? bytes(3, data) : new byte[0]);

@@ -121,12 +121,12 @@ final class CorruptWalTest {
 
     @Test
     void summary_randomCorruption_neverThrows() throws IOException {
-        int detected = 0;
+        int detectedCount = 0;
         int mutations = 5000;
         for (int seed = 0; seed < mutations; seed++) {
-            detected += summarize(mutate(new Random(seed))).corruptions().isEmpty() ? 0 : 1;
+            detectedCount += summarize(mutate(new Random(seed))).corruptions().isEmpty() ? 0 : 1;
         }
-        assertTrue(detected > mutations / 2, detected + " of " + mutations + " were detected");
+        assertTrue(detectedCount > mutations / 2, detectedCount + " of " + mutations + " mutations were detected");
     }
 
     private byte[] mutate(Random random) {
@@ -149,22 +149,24 @@ final class CorruptWalTest {
 
     @Test
     void summary_largeRecordOrBogusLength_usesLittleMemory() throws Exception {
-        Path large = directory.resolve("large");
-        new WalWriter(large)
+        Path largeRecordWal = directory.resolve("large");
+        new WalWriter(largeRecordWal)
                 .put(1, 1, "before")
                 .put(2, 1, "large", LARGE_RECORD_BYTES)
                 .put(3, 1, "after")
                 .save(0);
-        Path tooLong = directory.resolve("too-long");
-        new WalWriter(tooLong).put(1, 1, "before").save(8);
+        Path bogusLengthWal = directory.resolve("too-long");
+        new WalWriter(bogusLengthWal).put(1, 1, "before").save(8);
         try (RandomAccessFile sparse =
-                new RandomAccessFile(tooLong.resolve(file.getFileName()).toFile(), "rw")) {
+                new RandomAccessFile(bogusLengthWal.resolve(file.getFileName()).toFile(), "rw")) {
             long offset = sparse.length() - 8;
             sparse.setLength(2L * LARGE_RECORD_BYTES);
             sparse.seek(offset);
             sparse.writeLong(Long.reverseBytes(LARGE_RECORD_BYTES));
         }
-        assertEquals("0 3\n1 1\n", Commands.runJava("16m", SummarizeMain.class, large.toString(), tooLong.toString()));
+        assertEquals(
+                "0 3\n1 1\n",
+                Commands.runJava("16m", SummarizeMain.class, largeRecordWal.toString(), bogusLengthWal.toString()));
     }
 
     /** Summarizes WALs in a separate JVM with a small heap. */

@@ -101,7 +101,7 @@ final class WalReaderIT {
             assertEquals(Optional.of(snapshots.get(snapshots.size() - 1)), summary.startSnapshot());
             assertTrue(summary.startable());
 
-            // The puts, the deletion and the transaction.
+            // The puts, the delete and the transaction.
             assertEquals(
                     KEY_COUNT + 3,
                     WalWrites.read(Path.of(summary.directory()), LockTable.system())
@@ -117,17 +117,17 @@ final class WalReaderIT {
     @Test
     void summary_whileEtcdWritesSegments_reportsNoCorruption() throws Exception {
         try (EtcdFixture etcd = new EtcdFixture("--snapshot-count=30", "--max-wals=2")) {
-            String large = "x".repeat(MEGABYTE);
+            String largeValue = "x".repeat(MEGABYTE);
             AtomicBoolean done = new AtomicBoolean();
             CountDownLatch twoReads = new CountDownLatch(2);
             CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> {
                 try {
                     for (int i = 1; i < LARGE_VALUE_COUNT; i++) {
-                        etcd.put("large", large);
+                        etcd.put("large", largeValue);
                     }
                     // On a fast machine, the writes could otherwise finish before the second read.
                     assertTrue(twoReads.await(5, TimeUnit.MINUTES));
-                    etcd.put("large", large);
+                    etcd.put("large", largeValue);
                 } catch (Exception e) {
                     throw new AssertionError(e);
                 } finally {
@@ -137,11 +137,11 @@ final class WalReaderIT {
             int readCount = 0;
             long previousIndex = 0;
             while (!done.get()) {
-                WalSummary live = summary(etcd);
-                assertTrue(live.running());
-                assertEquals(List.of(), live.corruptions());
-                assertTrue(live.lastIndexAtStart() >= previousIndex, "the last index decreased");
-                previousIndex = live.lastIndexAtStart();
+                WalSummary liveSummary = summary(etcd);
+                assertTrue(liveSummary.running());
+                assertEquals(List.of(), liveSummary.corruptions());
+                assertTrue(liveSummary.lastIndexAtStart() >= previousIndex, "the last index decreased");
+                previousIndex = liveSummary.lastIndexAtStart();
                 readCount++;
                 twoReads.countDown();
             }
@@ -178,25 +178,29 @@ final class WalReaderIT {
             }
             etcd.put("torn", "x".repeat(3 * 4096));
             etcd.member().stop();
-            WalSummary intact = summary(etcd);
-            Path segment = Path.of(intact.directory(), intact.end().segment());
+            WalSummary intactSummary = summary(etcd);
+            Path segment =
+                    Path.of(intactSummary.directory(), intactSummary.end().segment());
             // Simulate a torn write by zeroing the last sectors of the last record.
-            long cut = intact.end().offset() - 6 * 512;
-            zero(segment, cut - cut % 512, intact.end().offset());
-            WalSummary torn = summary(etcd);
+            long tornOffset = intactSummary.end().offset() - 6 * 512;
+            zeroRange(
+                    segment, tornOffset - tornOffset % 512, intactSummary.end().offset());
+            WalSummary tornSummary = summary(etcd);
             assertEquals(
-                    WalCorruption.EtcdAction.TRUNCATE, torn.corruptions().get(0).etcdAction(), torn::toString);
+                    WalCorruption.EtcdAction.TRUNCATE,
+                    tornSummary.corruptions().get(0).etcdAction(),
+                    tornSummary::toString);
 
             etcd.member().start();
             Await.until("etcd is healthy", TIMEOUT, etcd.member()::isHealthy);
             etcd.member().stop();
             assertEquals(List.of(), summary(etcd).corruptions(), "etcd has repaired the WAL");
-            assertTrue(summary(etcd).lastIndexAtStart() >= torn.lastIndexAtStart());
+            assertTrue(summary(etcd).lastIndexAtStart() >= tornSummary.lastIndexAtStart());
 
             // Corrupt a value. Elsewhere, etcd might hit an invalid length or type first and log a different error.
-            flip(segment, findOffset("key10", segment));
-            WalSummary corrupt = summary(etcd);
-            assertFalse(corrupt.startable(), corrupt::toString);
+            flipBit(segment, findOffset("key10", segment));
+            WalSummary corruptSummary = summary(etcd);
+            assertFalse(corruptSummary.startable(), corruptSummary::toString);
             int logLength = Files.readString(etcd.member().logFile()).length();
             etcd.member().start();
             Await.until("etcd exits", TIMEOUT, () -> !etcd.member().isRunning());
@@ -205,7 +209,7 @@ final class WalReaderIT {
         }
     }
 
-    private static void zero(Path file, long from, long to) throws IOException {
+    private static void zeroRange(Path file, long from, long to) throws IOException {
         try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
             channel.write(ByteBuffer.allocate((int) (to - from)), from);
         }
@@ -217,7 +221,7 @@ final class WalReaderIT {
         }
     }
 
-    private static void flip(Path file, long offset) throws IOException {
+    private static void flipBit(Path file, long offset) throws IOException {
         try (FileChannel channel = FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
             ByteBuffer buffer = ByteBuffer.allocate(1);
             channel.read(buffer, offset);

@@ -114,10 +114,11 @@ final class WalSummaryTest {
         Arrays.fill(bytes, 4096, bytes.length, (byte) 0);
         Files.write(wal.file(), bytes);
 
-        WalSummary running = summaryWithLocks(procDirectory, lockLine(wal.file()));
-        assertEquals(List.of(), corruptions(running));
+        WalSummary liveSummary = summaryWithLocks(procDirectory, lockLine(wal.file()));
+        assertEquals(List.of(), corruptions(liveSummary));
         assertEquals(
-                boundaries.get(boundaries.size() - 2).longValue(), running.end().offset());
+                boundaries.get(boundaries.size() - 2).longValue(),
+                liveSummary.end().offset());
         assertEquals(List.of("CHECKSUM TRUNCATE"), corruptions(summary()));
     }
 
@@ -190,9 +191,9 @@ final class WalSummaryTest {
         for (int index = 1; index <= 5; index++) {
             Files.write(snapshots.resolve(snapshotName(index)), WalWriter.snapshotFile(index, 1));
         }
-        byte[] flipped = WalWriter.snapshotFile(3, 1);
-        flipped[10_000] ^= 1;
-        Files.write(snapshots.resolve(snapshotName(3)), flipped);
+        byte[] corruptSnapshot = WalWriter.snapshotFile(3, 1);
+        corruptSnapshot[10_000] ^= 1;
+        Files.write(snapshots.resolve(snapshotName(3)), corruptSnapshot);
 
         WalSummary summary = summary();
         assertEquals(Optional.of(snapshotName(2)), summary.startSnapshot());
@@ -244,17 +245,17 @@ final class WalSummaryTest {
         Arrays.fill(file, (record / 512 + 2) * 512, (record / 512 + 3) * 512, (byte) 0);
         Files.write(wal.file(), file);
 
-        WalSummary torn = summary();
-        assertEquals(List.of("CHECKSUM TRUNCATE"), corruptions(torn));
-        assertEquals(record, torn.end().offset());
-        assertTrue(torn.startable());
+        WalSummary tornSummary = summary();
+        assertEquals(List.of("CHECKSUM TRUNCATE"), corruptions(tornSummary));
+        assertEquals(record, tornSummary.end().offset());
+        assertTrue(tornSummary.startable());
 
         Files.write(wal.file(), Arrays.copyOf(file, boundaries.get(boundaries.size() - 1)));
         Path next = directory.resolve("0000000000000001-0000000000000004.wal");
         Files.write(next, Files.readAllBytes(wal.file()));
-        WalSummary corrupt = summary();
-        assertEquals(List.of("CHECKSUM REFUSE"), corruptions(corrupt));
-        assertFalse(corrupt.startable());
+        WalSummary corruptSummary = summary();
+        assertEquals(List.of("CHECKSUM REFUSE"), corruptions(corruptSummary));
+        assertFalse(corruptSummary.startable());
     }
 
     /** Returns an entry filled with ones, so that none of its sectors is zero. */

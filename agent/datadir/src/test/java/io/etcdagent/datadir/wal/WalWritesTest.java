@@ -15,8 +15,8 @@ class WalWritesTest {
     @TempDir
     Path directory;
 
-    private WalWrites read(WalWriter files) throws IOException {
-        files.save(64);
+    private WalWrites read(WalWriter writer) throws IOException {
+        writer.save(64);
         return WalWrites.read(directory, LockTable.system());
     }
 
@@ -33,8 +33,8 @@ class WalWritesTest {
         assertEquals(4, wal.commitIndex());
         assertEquals(1, wal.count(1, 4));
         assertEquals(1, wal.count(4, 5));
-        assertEquals(3, wal.unchangedUpTo(1, 2));
-        assertEquals(4, wal.unchangedUpTo(4, 2));
+        assertEquals(3, wal.lastUnchangedIndex(1, 2));
+        assertEquals(4, wal.lastUnchangedIndex(4, 2));
     }
 
     @Test
@@ -50,12 +50,12 @@ class WalWritesTest {
     }
 
     @Test
-    void unchangedUpTo_ignoresUncommittedEntriesOfOlderTerm() throws IOException {
+    void lastUnchangedIndex_ignoresUncommittedEntriesOfOlderTerm() throws IOException {
         WalWrites wal =
                 read(new WalWriter(directory).put(1, 2, "a").state(2, 0, 1).entry(2, 2, NO_OP));
 
-        assertEquals(2, wal.unchangedUpTo(1, 2));
-        assertEquals(1, wal.unchangedUpTo(1, 3));
+        assertEquals(2, wal.lastUnchangedIndex(1, 2));
+        assertEquals(1, wal.lastUnchangedIndex(1, 3));
     }
 
     @Test
@@ -64,6 +64,6 @@ class WalWritesTest {
 
         assertEquals(4, wal.count(5, 10));
         assertEquals(2, wal.count(9, 12));
-        assertEquals(5, wal.unchangedUpTo(5, 2));
+        assertEquals(5, wal.lastUnchangedIndex(5, 2));
     }
 }

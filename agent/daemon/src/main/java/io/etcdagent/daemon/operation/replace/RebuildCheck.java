@@ -150,7 +150,7 @@ public final class RebuildCheck {
                     // The wal-applied gate covers the entries up to this index.
                     sourceIndex = committed;
                 }
-                sourceIndex = wal.unchangedUpTo(sourceIndex, highWater.term());
+                sourceIndex = wal.lastUnchangedIndex(sourceIndex, highWater.term());
             } catch (IOException e) {
                 walState = backup.isEmpty() ? new WalState.Unreadable(RestoredData.describe(e)) : walState;
             }
