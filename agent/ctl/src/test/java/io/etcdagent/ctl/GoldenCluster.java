@@ -62,7 +62,7 @@ final class GoldenCluster implements AutoCloseable {
         // Prevents elections while a member gets no CPU time.
         etcdSettings.put("ETCD_ELECTION_TIMEOUT", setup.size() == 1 ? "1000" : "5000");
         etcdSettings.put("ETCD_INITIAL_CLUSTER_TOKEN", "prod");
-        agents = TestAgents.start(setup.withEtcd(etcdSettings).withEmbedded(defaults -> {
+        agents = TestAgents.start(setup.withEtcdSettings(etcdSettings).withEmbedded(defaults -> {
             Map<String, String> settings = new HashMap<>(defaults);
             DISABLED_CHECKS.forEach(check -> settings.put("ETCD_AGENT_WARN_" + check.name(), "off"));
             settings.putAll(agentSettings);

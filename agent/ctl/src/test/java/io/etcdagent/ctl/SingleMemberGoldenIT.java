@@ -125,7 +125,7 @@ final class SingleMemberGoldenIT {
 
     @Test
     void alarms_quotaExceeded_matchesGoldenFile() throws Exception {
-        AgentsSetup setup = AgentsSetup.of(1).withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", "1048576"));
+        AgentsSetup setup = AgentsSetup.of(1).withEtcdSettings(Map.of("ETCD_QUOTA_BACKEND_BYTES", "1048576"));
         try (GoldenCluster cluster = new GoldenCluster(setup, Map.of("ETCD_AGENT_WARN_QUOTA_USE", "off"))) {
             Node node = cluster.node(1);
             cluster.record("alarms");

@@ -74,7 +74,7 @@ final class ClearAlarmIT {
     @BeforeAll
     void startAgents() {
         agents = TestAgents.start(AgentsSetup.of(3)
-                .withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
+                .withEtcdSettings(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
                 .withEmbedded(InProcessAgent::start));
     }
 
@@ -176,7 +176,7 @@ final class ClearAlarmIT {
     void clear_fullClusterUnderLoad_resumesWritesWithoutLoss() throws Exception {
         try (Workload writers =
                 Workload.start(agents.all().stream().map(TestAgent::endpoint).toList(), 2)) {
-            writers.awaitMore(5, TIMEOUT);
+            writers.awaitMoreWrites(5, TIMEOUT);
             fillWithHistory();
             assertTrue(alarms().stream().allMatch(alarm -> alarm.alarm().equals("NOSPACE")), alarms().toString());
             TestAgent coordinator = agents.followers().get(0);
@@ -208,7 +208,7 @@ final class ClearAlarmIT {
             for (TestAgent agent : agents.all()) {
                 assertTrue(connections.get(agent.endpoint()).status(TIMEOUT).dbSize() < QUOTA / 2, agent.name());
             }
-            writers.awaitMore(5, TIMEOUT);
+            writers.awaitMoreWrites(5, TIMEOUT);
             assertEquals(List.of(), writers.stopAndFindLostWrites());
         }
     }
@@ -334,7 +334,7 @@ final class ClearAlarmIT {
     @Tag("long")
     void clear_quotaRaisedDuringAlarm_usesNewQuota() throws Exception {
         try (TestAgents singleNode = TestAgents.start(AgentsSetup.of(1)
-                .withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
+                .withEtcdSettings(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
                 .withEmbedded(InProcessAgent::start))) {
             TestAgent agent = singleNode.get(0);
             EtcdConnection member = connections.get(agent.endpoint());

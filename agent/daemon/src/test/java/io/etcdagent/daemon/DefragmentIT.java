@@ -50,7 +50,7 @@ final class DefragmentIT {
         EtcdConnection etcd = connections.get(leader.endpoint());
         new Fragmentation(etcd).create();
         long followerSize = dbSize(follower);
-        try (OutageObserver observer = OutageObserver.ofAgents(agents.all());
+        try (OutageObserver observer = OutageObserver.forAgents(agents.all());
                 Workload writers = Workload.start(
                         agents.all().stream().map(TestAgent::endpoint).toList(), 2)) {
             List<OperationEvent> events = leader.follow(leader.submit(OperationKind.DEFRAGMENT));
@@ -72,7 +72,7 @@ final class DefragmentIT {
                             .toList());
             DbSizeChange sizeChange = Objects.requireNonNull(result.dbSize());
             assertTrue(sizeChange.bytesAfter() < sizeChange.bytesBefore() / 2, sizeChange.toString());
-            writers.awaitMore(5, TIMEOUT);
+            writers.awaitMoreWrites(5, TIMEOUT);
             assertEquals(List.of(), writers.stopAndFindLostWrites());
             assertEquals(List.of(), observer.outages());
         }

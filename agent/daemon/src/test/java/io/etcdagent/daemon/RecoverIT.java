@@ -110,7 +110,7 @@ final class RecoverIT {
                             .map(event -> event.operation().phase())
                             .distinct()
                             .toList());
-            writers.awaitMore(5, TIMEOUT);
+            writers.awaitMoreWrites(5, TIMEOUT);
             assertEquals(List.of(), writers.stopAndFindLostWrites());
             Path oldData = movedDataDirectories().stream()
                     .filter(path -> path.getFileName().toString().startsWith("member.removed-" + oldMemberId + "-"))

@@ -69,7 +69,7 @@ final class RecoverMultipleFailuresIT {
     void recover_withNospaceAlarmAndStaleLearner_followsDiagnosis() throws Exception {
         int quota = 1 << 20;
         try (TestAgents agents = TestAgents.start(
-                AgentsSetup.of(3).withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", String.valueOf(quota))))) {
+                AgentsSetup.of(3).withEtcdSettings(Map.of("ETCD_QUOTA_BACKEND_BYTES", String.valueOf(quota))))) {
             TestAgent leader = agents.leader();
             TestAgent failedAgent = agents.followers().get(0);
             Etcdctl etcdctl = new Etcdctl(leader.endpoint());

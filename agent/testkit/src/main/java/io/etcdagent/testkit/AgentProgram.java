@@ -14,7 +14,7 @@ import java.util.Map;
  */
 public record AgentProgram(String mainClass, Map<String, String> environment, List<String> launcher) {
 
-    /** The environment variable that names the directory of the etcd that a test agent runs as a child process. */
+    /** The environment variable that holds the directory of a test agent's child etcd process. */
     public static final String ETCD_DIRECTORY_VARIABLE = "CHILD_ETCD_DIR";
 
     public AgentProgram(String mainClass, Map<String, String> environment) {
@@ -27,7 +27,7 @@ public record AgentProgram(String mainClass, Map<String, String> environment, Li
     }
 
     /** Returns an installed executable. It runs in its own session, unaffected by Ctrl-C or a closed terminal. */
-    public static AgentProgram ofExecutable(Path program, Map<String, String> environment) {
+    public static AgentProgram fromExecutable(Path program, Map<String, String> environment) {
         return new AgentProgram(program.toAbsolutePath().toString(), environment, List.of("setsid"));
     }
 

@@ -22,8 +22,8 @@ public record AgentsSetup(
         Optional<EmbeddedAgent> embedded) {
 
     /**
-     * Runs an agent in the test JVM. It starts in 0.1 s instead of 2 s, but cannot be killed or frozen; tests that need
-     * that restart it as a process with {@link TestAgent#start(AgentProgram)}.
+     * Runs an agent in the test JVM. An embedded agent starts in 0.1 s instead of 2 s, but cannot be killed or frozen.
+     * To do either, first restart it as a process with {@link TestAgent#start(AgentProgram)}.
      */
     @FunctionalInterface
     public interface EmbeddedAgent {
@@ -54,7 +54,7 @@ public record AgentsSetup(
         return new AgentsSetup(size, true, program, etcdSettings, remoteCa, embedded);
     }
 
-    public AgentsSetup withEtcd(Map<String, String> settings) {
+    public AgentsSetup withEtcdSettings(Map<String, String> settings) {
         return new AgentsSetup(size, links, program, settings, remoteCa, embedded);
     }
 

@@ -35,7 +35,7 @@ public final class Await {
                 }
                 lastResult = String.valueOf(value);
             } catch (InterruptedException e) {
-                throw interrupted(description, e);
+                throw interruptedError(description, e);
             } catch (Exception e) {
                 lastResult = e.toString();
             }
@@ -46,7 +46,7 @@ public final class Await {
             try {
                 Thread.sleep(POLL_INTERVAL_MILLIS);
             } catch (InterruptedException e) {
-                throw interrupted(description, e);
+                throw interruptedError(description, e);
             }
         }
     }
@@ -56,7 +56,7 @@ public final class Await {
         until(description, timeout, supplier, Boolean::booleanValue);
     }
 
-    private static AssertionError interrupted(String description, InterruptedException cause) {
+    private static AssertionError interruptedError(String description, InterruptedException cause) {
         Thread.currentThread().interrupt();
         return new AssertionError("Interrupted while waiting until " + description, cause);
     }

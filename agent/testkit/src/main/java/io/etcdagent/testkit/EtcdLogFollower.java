@@ -66,7 +66,7 @@ final class EtcdLogFollower {
             Arrays.stream(EventType.values())
                     .filter(type -> line.contains(type.marker))
                     .findFirst()
-                    .ifPresent(type -> events.add(new LogEvent(type, timestamp(line))));
+                    .ifPresent(type -> events.add(new LogEvent(type, parseTimestamp(line))));
         }
         return events;
     }
@@ -85,7 +85,7 @@ final class EtcdLogFollower {
         }
     }
 
-    private static Optional<Instant> timestamp(String line) {
+    private static Optional<Instant> parseTimestamp(String line) {
         Matcher matcher = TIMESTAMP_PATTERN.matcher(line);
         if (!matcher.find()) {
             return Optional.empty();

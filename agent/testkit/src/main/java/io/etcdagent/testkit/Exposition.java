@@ -15,7 +15,7 @@ import java.util.stream.Collectors;
  * A strict parser for the Prometheus text format, independent of the code under test. Malformed lines, duplicate series
  * and non-contiguous metric families are errors.
  */
-public record Exposition(Map<String, String> types, Map<String, String> helps, List<Sample> samples) {
+public record Exposition(Map<String, String> types, Map<String, String> helpTexts, List<Sample> samples) {
 
     private static final Pattern COMMENT = Pattern.compile("# (HELP|TYPE) ([a-zA-Z_:][a-zA-Z0-9_:]*) (.*)");
     private static final Pattern SAMPLE =
@@ -25,18 +25,18 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
 
     public record Sample(String name, Map<String, String> labels, double value) {}
 
-    public static Exposition parse(String page) {
-        if (!page.endsWith("\n")) {
+    public static Exposition parse(String text) {
+        if (!text.endsWith("\n")) {
             throw new AssertionError("missing trailing newline");
         }
         Map<String, String> types = new TreeMap<>();
-        Map<String, String> helps = new TreeMap<>();
+        Map<String, String> helpTexts = new TreeMap<>();
         List<Sample> samples = new ArrayList<>();
         List<String> families = new ArrayList<>();
-        for (String line : page.split("\n", -1)) {
+        for (String line : text.split("\n", -1)) {
             Matcher comment = COMMENT.matcher(line);
             if (comment.matches()) {
-                Map<String, String> target = comment.group(1).equals("HELP") ? helps : types;
+                Map<String, String> target = comment.group(1).equals("HELP") ? helpTexts : types;
                 if (target.put(comment.group(2), comment.group(3)) != null) {
                     throw new AssertionError("duplicate metadata: " + line);
                 }
@@ -57,9 +57,9 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
                         .distinct()
                         .count()
                 != samples.size()) {
-            throw new AssertionError("duplicate series:\n" + page);
+            throw new AssertionError("duplicate series:\n" + text);
         }
-        return new Exposition(types, helps, samples);
+        return new Exposition(types, helpTexts, samples);
     }
 
     private static Sample parseSample(String line) {

@@ -21,18 +21,18 @@ public final class FaultPoints {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final long POLL_INTERVAL_MILLIS = 5;
 
-    private final Path armed;
-    private final Path reached;
-    private final Path released;
+    private final Path armedFile;
+    private final Path reachedFile;
+    private final Path releasedFile;
 
     /** The length of this file is the agent's clock offset in seconds, which is cheap to poll. */
-    private final File clock;
+    private final File clockFile;
 
     public FaultPoints(Path directory) {
-        this.armed = directory.resolve("armed");
-        this.reached = directory.resolve("reached");
-        this.released = directory.resolve("released");
-        this.clock = directory.resolve("clock").toFile();
+        this.armedFile = directory.resolve("armed");
+        this.reachedFile = directory.resolve("reached");
+        this.releasedFile = directory.resolve("released");
+        this.clockFile = directory.resolve("clock").toFile();
     }
 
     // Called by the test.
@@ -45,44 +45,44 @@ public final class FaultPoints {
     /** Blocks the agent the next time it reaches the point. */
     public void arm(String point) {
         disarm();
-        write(armed, point);
+        write(armedFile, point);
     }
 
     /** Clears the armed point and releases the agent if it is blocked. */
     public void disarm() {
-        delete(armed);
+        delete(armedFile);
         release();
     }
 
     /** Waits until the agent is blocked at the armed point. */
     public void awaitReached() {
-        Await.until("the agent reaches the fault point", TIMEOUT, () -> Files.exists(reached));
+        Await.until("the agent reaches the fault point", TIMEOUT, () -> Files.exists(reachedFile));
     }
 
     /** Returns whether the agent is blocked, or was when it died. */
     public boolean isReached() {
-        return Files.exists(reached);
+        return Files.exists(reachedFile);
     }
 
     /** Releases the agent. Does nothing if it is not blocked. */
     public void release() {
-        if (Files.exists(reached)) {
-            write(released, "");
-            delete(reached);
+        if (Files.exists(reachedFile)) {
+            write(releasedFile, "");
+            delete(reachedFile);
         }
     }
 
     /** Releases the agent and arms another point. */
     public void releaseUntil(String nextPoint) {
-        write(armed, nextPoint);
-        delete(reached);
-        write(released, "");
+        write(armedFile, nextPoint);
+        delete(reachedFile);
+        write(releasedFile, "");
     }
 
     /** Advances the agent's monotonic clock, as if the agent had been paused for that long. */
-    public void advanceClock(Duration time) {
-        try (FileOutputStream file = new FileOutputStream(clock, true)) {
-            file.write(new byte[Math.toIntExact(time.toSeconds())]);
+    public void advanceClock(Duration duration) {
+        try (FileOutputStream file = new FileOutputStream(clockFile, true)) {
+            file.write(new byte[Math.toIntExact(duration.toSeconds())]);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -92,19 +92,19 @@ public final class FaultPoints {
 
     /** Returns the total time by which the test has advanced the clock. */
     public Duration clockOffset() {
-        return Duration.ofSeconds(clock.length());
+        return Duration.ofSeconds(clockFile.length());
     }
 
     /** Blocks if the point is armed, until the test releases it. */
     public void reach(String point) {
-        if (!read(armed).equals(point)) {
+        if (!read(armedFile).equals(point)) {
             return;
         }
-        delete(released);
+        delete(releasedFile);
         if (!claimArmedPoint()) {
             return;
         }
-        while (!Files.exists(released)) {
+        while (!Files.exists(releasedFile)) {
             try {
                 Thread.sleep(POLL_INTERVAL_MILLIS);
             } catch (InterruptedException e) {
@@ -112,7 +112,7 @@ public final class FaultPoints {
                 return;
             }
         }
-        delete(released);
+        delete(releasedFile);
     }
 
     /**
@@ -121,7 +121,7 @@ public final class FaultPoints {
      */
     private boolean claimArmedPoint() {
         try {
-            Files.move(armed, reached, StandardCopyOption.ATOMIC_MOVE);
+            Files.move(armedFile, reachedFile, StandardCopyOption.ATOMIC_MOVE);
             return true;
         } catch (NoSuchFileException e) {
             return false;

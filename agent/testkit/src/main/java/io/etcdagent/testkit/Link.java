@@ -23,7 +23,7 @@ public final class Link implements AutoCloseable {
         void run() throws IOException;
     }
 
-    private final InetSocketAddress member;
+    private final InetSocketAddress memberAddress;
     private final ServerSocket listener;
     private final Thread acceptor;
     private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
@@ -34,8 +34,8 @@ public final class Link implements AutoCloseable {
     /** The stamp of the write lock during a partition, otherwise 0. */
     private long writeStamp;
 
-    Link(InetSocketAddress listenAddress, InetSocketAddress member) {
-        this.member = member;
+    Link(InetSocketAddress listenAddress, InetSocketAddress memberAddress) {
+        this.memberAddress = memberAddress;
         try {
             listener = new ServerSocket();
             listener.bind(listenAddress);
@@ -86,7 +86,7 @@ public final class Link implements AutoCloseable {
         Socket upstream = new Socket();
         sockets.add(upstream);
         try {
-            runWhenForwarding(() -> upstream.connect(member));
+            runWhenForwarding(() -> upstream.connect(memberAddress));
             Thread reverseThread = startThread(() -> forward(upstream, agent));
             forward(agent, upstream);
             Uninterruptibles.joinUninterruptibly(reverseThread);

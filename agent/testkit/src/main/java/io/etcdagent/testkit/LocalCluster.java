@@ -10,7 +10,6 @@ import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -112,14 +111,12 @@ public final class LocalCluster implements AutoCloseable {
     /** Waits until every running member is healthy. */
     public void awaitHealthy(Duration timeout) {
         Await.until(
-                "all running members are healthy",
+                "no running member is unhealthy",
                 timeout,
                 () -> members.stream()
-                        .filter(EtcdProcess::isRunning)
-                        .filter(member -> !member.isHealthy())
-                        .map(EtcdProcess::toString)
-                        .collect(Collectors.joining(", ", "not healthy: [", "]")),
-                "not healthy: []"::equals);
+                        .filter(member -> member.isRunning() && !member.isHealthy())
+                        .toList(),
+                List::isEmpty);
     }
 
     /**
@@ -170,12 +167,13 @@ public final class LocalCluster implements AutoCloseable {
 
     private static List<String> tlsFlags(TestCertificates certificates, String name, String address) {
         // Peers verify the source address of a connection, which on loopback can be either of these.
-        IssuedCertificate issued = certificates.issue(name, List.of("IP:" + address, "IP:127.0.0.1", "DNS:localhost"));
+        IssuedCertificate pemFiles =
+                certificates.issue(name, List.of("IP:" + address, "IP:127.0.0.1", "DNS:localhost"));
         return Stream.of("", "peer-")
                 .flatMap(prefix -> Stream.of(
                         "--" + prefix + "trusted-ca-file=" + certificates.ca(),
-                        "--" + prefix + "cert-file=" + issued.certificate(),
-                        "--" + prefix + "key-file=" + issued.key(),
+                        "--" + prefix + "cert-file=" + pemFiles.certificate(),
+                        "--" + prefix + "key-file=" + pemFiles.key(),
                         "--" + prefix + "client-cert-auth"))
                 .toList();
     }

@@ -39,8 +39,7 @@ public final class LoopbackAddresses implements AutoCloseable {
         for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
             String range = "127." + random.nextInt(16, 255) + "." + random.nextInt(256) + ".";
             try {
-                // Bind the marker first: a test that holds it may be about to start a member on the address probed
-                // next.
+                // Bind the marker first, so that the probe below cannot take the port from another test's member.
                 ServerSocket marker = listen(range + MARKER_HOST);
                 try {
                     // An orphaned member may have outlived the test run that held the marker.

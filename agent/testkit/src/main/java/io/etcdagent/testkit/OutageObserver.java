@@ -49,14 +49,14 @@ public final class OutageObserver implements AutoCloseable {
     }
 
     /** Starts observing the members of agents, which must all be serving clients. */
-    public static OutageObserver ofAgents(List<TestAgent> agents) {
+    public static OutageObserver forAgents(List<TestAgent> agents) {
         return new OutageObserver(agents.stream()
                 .map(agent -> MemberTracker.withLog(agent.name(), agent.etcdLog(), agent::etcdProcess))
                 .toList());
     }
 
     /** Starts observing standalone members, which must all be serving clients. */
-    static OutageObserver ofMembers(List<EtcdProcess> members) {
+    static OutageObserver forMembers(List<EtcdProcess> members) {
         return new OutageObserver(members.stream()
                 .map(member -> MemberTracker.withLog(
                         member.name(),
@@ -66,7 +66,7 @@ public final class OutageObserver implements AutoCloseable {
     }
 
     /** Starts observing members in containers, which must all be serving clients. */
-    public static OutageObserver ofHosts(List<Host> hosts) {
+    public static OutageObserver forHosts(List<Host> hosts) {
         return new OutageObserver(hosts.stream()
                 .map(host -> new MemberTracker(
                         host.name(),
@@ -108,10 +108,10 @@ public final class OutageObserver implements AutoCloseable {
     private List<String> findOverlaps(Predicate<Outage> filter) {
         List<String> overlaps = new ArrayList<>();
         List<Outage> allOutages = outages();
-        for (Outage later : allOutages) {
-            for (Outage earlier : allOutages) {
-                if (later.isPlanned() && filter.test(earlier) && later.startedDuring(earlier)) {
-                    overlaps.add(later + " started during " + earlier);
+        for (Outage outage : allOutages) {
+            for (Outage otherOutage : allOutages) {
+                if (outage.isPlanned() && filter.test(otherOutage) && outage.startedDuring(otherOutage)) {
+                    overlaps.add(outage + " started during " + otherOutage);
                 }
             }
         }

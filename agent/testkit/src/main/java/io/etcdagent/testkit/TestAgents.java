@@ -125,9 +125,9 @@ public final class TestAgents implements AutoCloseable {
 
     /** Revokes the leases of the restart lock's holder and waiters, as if they had expired. */
     public void revokeLocks() {
-        Etcdctl etcd = new Etcdctl(leaderByMetrics().endpoint());
-        etcd.keys("/etcd-agent/lock/restart/")
-                .forEach(key -> etcd.run("lease", "revoke", key.substring(key.lastIndexOf('/') + 1)));
+        Etcdctl etcdctl = new Etcdctl(leaderByMetrics().endpoint());
+        etcdctl.keys("/etcd-agent/lock/restart/")
+                .forEach(key -> etcdctl.run("lease", "revoke", key.substring(key.lastIndexOf('/') + 1)));
     }
 
     /** Waits until every agent is registered, reports a healthy cluster and accepts operations. */
@@ -150,11 +150,11 @@ public final class TestAgents implements AutoCloseable {
         agent.terminate();
         agent.destroyEtcd();
         Path nodeDirectory = directory.resolve(agent.name());
-        Path environment = nodeDirectory.resolve("etcd.env");
+        Path environmentFile = nodeDirectory.resolve("etcd.env");
         try {
             Files.move(nodeDirectory.resolve("data"), nodeDirectory.resolve("data.old"));
-            String settings = Files.readString(environment, StandardCharsets.UTF_8);
-            Files.writeString(environment, settings.replace("_TOKEN=", "_TOKEN=new-"), StandardCharsets.UTF_8);
+            String settings = Files.readString(environmentFile, StandardCharsets.UTF_8);
+            Files.writeString(environmentFile, settings.replace("_TOKEN=", "_TOKEN=new-"), StandardCharsets.UTF_8);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -165,25 +165,25 @@ public final class TestAgents implements AutoCloseable {
     private TestAgent createAgent(int number) {
         String name = "node" + number;
         Path nodeDirectory = FileTree.createDirectories(directory.resolve(name));
-        URI client = range.url("http", number, LoopbackAddresses.CLIENT_PORT);
-        URI advertised = links.isEmpty()
-                ? client
+        URI clientUrl = range.url("http", number, LoopbackAddresses.CLIENT_PORT);
+        URI advertisedUrl = links.isEmpty()
+                ? clientUrl
                 : URI.create("http://" + Links.hostName(number) + ":" + LoopbackAddresses.CLIENT_PORT);
         // Twice etcd's defaults: a busy machine can stall the leader for over a second, and a spurious election changes
         // the order of a rollout. Higher values would raise etcd's minimum lease TTL above what the tests use.
-        Map<String, String> etcd =
+        Map<String, String> etcdSettings =
                 new HashMap<>(Map.of("ETCD_HEARTBEAT_INTERVAL", "200", "ETCD_ELECTION_TIMEOUT", "2000"));
-        etcd.putAll(range.memberSettings("http", nodeDirectory, number, setup.size()));
-        etcd.putAll(setup.etcdSettings());
-        etcd.put("ETCD_ADVERTISE_CLIENT_URLS", advertised.toString());
-        Path environment = nodeDirectory.resolve("etcd.env");
+        etcdSettings.putAll(range.memberSettings("http", nodeDirectory, number, setup.size()));
+        etcdSettings.putAll(setup.etcdSettings());
+        etcdSettings.put("ETCD_ADVERTISE_CLIENT_URLS", advertisedUrl.toString());
+        Path environmentFile = nodeDirectory.resolve("etcd.env");
         Path hosts = nodeDirectory.resolve("hosts");
         List<String> lines = new ArrayList<>();
         // The test runner uses this marker to kill the leftover processes of an aborted test.
         Optional.ofNullable(System.getenv("TEST_JOB")).ifPresent(job -> lines.add("TEST_JOB=" + job));
-        etcd.forEach((variable, value) -> lines.add(variable + "=" + value));
+        etcdSettings.forEach((variable, value) -> lines.add(variable + "=" + value));
         try {
-            Files.write(environment, lines, StandardCharsets.UTF_8);
+            Files.write(environmentFile, lines, StandardCharsets.UTF_8);
             if (links.isPresent()) {
                 Files.writeString(hosts, links.get().hostsFile(number), StandardCharsets.UTF_8);
             }
@@ -193,8 +193,8 @@ public final class TestAgents implements AutoCloseable {
         // Keep the binary and the log outside the state directory, which some tests fill or delete.
         TestAgent agent = new TestAgent(
                 nodeDirectory,
-                client,
-                settings(number, nodeDirectory, advertised),
+                clientUrl,
+                settings(number, nodeDirectory, advertisedUrl),
                 links.isEmpty() ? List.of() : List.of("-Djdk.net.hosts.file=" + hosts),
                 setup.program(),
                 setup.embedded());
@@ -202,7 +202,7 @@ public final class TestAgents implements AutoCloseable {
         return agent;
     }
 
-    private Map<String, String> settings(int number, Path nodeDirectory, URI advertised) {
+    private Map<String, String> settings(int number, Path nodeDirectory, URI advertisedUrl) {
         Map<String, String> settings = new HashMap<>(Map.of(
                 "ETCD_AGENT_SOCKET",
                 nodeDirectory.resolve("agent.sock").toString(),
@@ -214,7 +214,7 @@ public final class TestAgents implements AutoCloseable {
                 "1"));
         if (links.isPresent()) {
             // Otherwise the agent would discover etcd's listen address and bypass the links.
-            settings.put("ETCD_AGENT_ENDPOINT", advertised.toString());
+            settings.put("ETCD_AGENT_ENDPOINT", advertisedUrl.toString());
         }
         setup.remoteCa().ifPresent(ca -> settings.putAll(remoteSettings(number, ca)));
         return settings;
@@ -222,14 +222,14 @@ public final class TestAgents implements AutoCloseable {
 
     private Map<String, String> remoteSettings(int number, TestCertificates certificates) {
         String address = range.address(number);
-        TestCertificates.IssuedCertificate issued = certificates.issue("agent-" + address, List.of("IP:" + address));
+        TestCertificates.IssuedCertificate pemFiles = certificates.issue("agent-" + address, List.of("IP:" + address));
         return Map.of(
                 "ETCD_AGENT_LISTEN",
                 address + ":" + AgentsSetup.REMOTE_PORT,
                 "ETCD_AGENT_LISTEN_CERT",
-                issued.certificate().toString(),
+                pemFiles.certificate().toString(),
                 "ETCD_AGENT_LISTEN_KEY",
-                issued.key().toString(),
+                pemFiles.key().toString(),
                 "ETCD_AGENT_LISTEN_CACERT",
                 certificates.ca().toString(),
                 "ETCD_AGENT_REMOTE_OBSERVE",

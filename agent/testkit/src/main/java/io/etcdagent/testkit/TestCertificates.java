@@ -61,10 +61,10 @@ public final class TestCertificates {
 
     /** Issues a certificate that becomes valid in ten years. */
     public IssuedCertificate issueNotYetValid(String name, List<String> subjectAltNames) {
-        IssuedCertificate issued =
+        IssuedCertificate pemFiles =
                 new IssuedCertificate(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
         Path request = createRequest(
-                "/CN=" + name, name, subjectAltNames, SERVER_AND_CLIENT_AUTH, ELLIPTIC_CURVE, issued.key());
+                "/CN=" + name, name, subjectAltNames, SERVER_AND_CLIENT_AUTH, ELLIPTIC_CURVE, pemFiles.key());
         Path database = directory.resolve("index.txt");
         Path settings = directory.resolve("ca.cnf");
         try {
@@ -91,16 +91,16 @@ public final class TestCertificates {
         command.addAll(List.of("-cert", authority.certificate().toString()));
         command.addAll(List.of("-keyfile", authority.key().toString()));
         command.addAll(List.of("-startdate", year + "0101000000Z", "-enddate", year + "0201000000Z"));
-        command.addAll(List.of("-out", issued.certificate().toString()));
+        command.addAll(List.of("-out", pemFiles.certificate().toString()));
         Commands.run(command);
-        return issued;
+        return pemFiles;
     }
 
     public IssuedCertificate issueWithRsaKey(String name, List<String> subjectAltNames) {
         return issue("/CN=" + name, name, subjectAltNames, SERVER_AND_CLIENT_AUTH, RSA, VALIDITY_DAYS);
     }
 
-    public IssuedCertificate issueForServers(String name, List<String> subjectAltNames) {
+    public IssuedCertificate issueServerOnly(String name, List<String> subjectAltNames) {
         return issue("/CN=" + name, name, subjectAltNames, "serverAuth", ELLIPTIC_CURVE, VALIDITY_DAYS);
     }
 
@@ -121,16 +121,16 @@ public final class TestCertificates {
             String usage,
             List<String> keyOptions,
             String days) {
-        IssuedCertificate issued =
+        IssuedCertificate pemFiles =
                 new IssuedCertificate(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
-        Path request = createRequest(subject, name, subjectAltNames, usage, keyOptions, issued.key());
+        Path request = createRequest(subject, name, subjectAltNames, usage, keyOptions, pemFiles.key());
         List<String> command = new ArrayList<>(List.of("openssl", "x509", "-req", "-in", request.toString()));
         command.addAll(List.of("-CA", authority.certificate().toString()));
         command.addAll(List.of("-CAkey", authority.key().toString(), "-CAcreateserial"));
         command.addAll(List.of("-copy_extensions", "copyall", "-days", days));
-        command.addAll(List.of("-out", issued.certificate().toString()));
+        command.addAll(List.of("-out", pemFiles.certificate().toString()));
         Commands.run(command);
-        return issued;
+        return pemFiles;
     }
 
     private Path createRequest(

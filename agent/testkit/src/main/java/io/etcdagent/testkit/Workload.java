@@ -85,8 +85,8 @@ public final class Workload implements AutoCloseable {
         return workload;
     }
 
-    public int acknowledged() {
-        return writers.stream().mapToInt(Writer::acknowledged).sum();
+    public int acknowledgedCount() {
+        return writers.stream().mapToInt(Writer::acknowledgedCount).sum();
     }
 
     /** Returns the longest time that any writer waited for an acknowledgment, excluding its first write. */
@@ -95,26 +95,26 @@ public final class Workload implements AutoCloseable {
     }
 
     /** Waits until each writer has {@code count} more acknowledged writes. */
-    public void awaitMore(int count, Duration timeout) {
+    public void awaitMoreWrites(int count, Duration timeout) {
         for (Writer writer : writers) {
-            int target = writer.acknowledged() + count;
-            Await.until(count + " more writes are acknowledged", timeout, () -> writer.acknowledged() >= target);
+            int target = writer.acknowledgedCount() + count;
+            Await.until(count + " more writes are acknowledged", timeout, () -> writer.acknowledgedCount() >= target);
         }
     }
 
     /**
      * Stops the writers and reads all keys back from each member, which must respond within a minute.
      *
-     * @return the acknowledged writes that are missing; meaningful only if {@link #acknowledged} is positive
+     * @return the acknowledged writes that are missing; meaningful only if {@link #acknowledgedCount} is positive
      */
     public List<LostWrite> stopAndFindLostWrites() {
         stop();
-        List<LostWrite> lost = new ArrayList<>();
+        List<LostWrite> lostWrites = new ArrayList<>();
         for (Member member : members) {
             member.channel().resetConnectBackoff();
-            writers.forEach(writer -> lost.addAll(writer.findLostWrites(member)));
+            writers.forEach(writer -> lostWrites.addAll(writer.findLostWrites(member)));
         }
-        return lost;
+        return lostWrites;
     }
 
     private void stop() {
@@ -234,7 +234,7 @@ public final class Workload implements AutoCloseable {
                 inFlight.incrementAndGet();
                 response.addListener(
                         () -> {
-                            outcomes.add(succeeded(response));
+                            outcomes.add(isSuccessful(response));
                             inFlight.decrementAndGet();
                         },
                         MoreExecutors.directExecutor());
@@ -250,7 +250,7 @@ public final class Workload implements AutoCloseable {
             return outcomes.contains(true);
         }
 
-        private static boolean succeeded(ListenableFuture<?> future) {
+        private static boolean isSuccessful(ListenableFuture<?> future) {
             try {
                 Futures.getDone(future);
                 return true;
@@ -272,7 +272,7 @@ public final class Workload implements AutoCloseable {
             maxStallNanos = Math.max(maxStallNanos, System.nanoTime() - lastAckNanos);
         }
 
-        synchronized int acknowledged() {
+        synchronized int acknowledgedCount() {
             return acknowledged.cardinality();
         }
 
@@ -281,7 +281,7 @@ public final class Workload implements AutoCloseable {
         }
 
         synchronized List<LostWrite> findLostWrites(Member member) {
-            List<LostWrite> lost = new ArrayList<>();
+            List<LostWrite> lostWrites = new ArrayList<>();
             Map<String, String> page = Map.of();
             int pageNumber = -1;
             for (int number : acknowledged.stream().toArray()) {
@@ -291,11 +291,11 @@ public final class Workload implements AutoCloseable {
                 }
                 String actualValue = page.get(key(number));
                 if (!value(number).equals(actualValue)) {
-                    lost.add(new LostWrite(
+                    lostWrites.add(new LostWrite(
                             member.endpoint(), key(number), value(number), Optional.ofNullable(actualValue)));
                 }
             }
-            return lost;
+            return lostWrites;
         }
 
         private String pagePrefix(int page) {

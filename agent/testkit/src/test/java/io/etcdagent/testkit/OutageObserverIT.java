@@ -32,7 +32,7 @@ final class OutageObserverIT {
     @Test
     void outages_classifiesStopExpectedKillAndCrash() {
         EtcdProcess member = cluster.member(0);
-        try (OutageObserver observer = OutageObserver.ofMembers(cluster.members())) {
+        try (OutageObserver observer = OutageObserver.forMembers(cluster.members())) {
             assertEquals(List.of(), observer.outages());
             member.stop();
             assertEquals(
@@ -57,7 +57,7 @@ final class OutageObserverIT {
     void outages_twoMembersDown_detectsOverlap() {
         EtcdProcess first = cluster.member(0);
         EtcdProcess second = cluster.member(1);
-        try (OutageObserver observer = OutageObserver.ofMembers(cluster.members())) {
+        try (OutageObserver observer = OutageObserver.forMembers(cluster.members())) {
             observer.expectKill(first.name());
             first.kill();
             second.stop();

@@ -33,7 +33,7 @@ final class WorkloadIT {
     @Test
     void maxStall_includesQuorumLoss() {
         try (Workload workload = Workload.start(cluster.endpoints(), 2)) {
-            workload.awaitMore(5, TIMEOUT);
+            workload.awaitMoreWrites(5, TIMEOUT);
             cluster.member(0).kill();
             cluster.member(1).kill();
             long quorumLostNanos = System.nanoTime();
@@ -41,7 +41,7 @@ final class WorkloadIT {
             Duration outage = Duration.ofNanos(System.nanoTime() - quorumLostNanos);
             cluster.member(0).start();
             cluster.member(1).start();
-            workload.awaitMore(5, TIMEOUT);
+            workload.awaitMoreWrites(5, TIMEOUT);
             // Allow for a response that was in flight when the second member was killed.
             assertTrue(workload.maxStall().compareTo(outage.dividedBy(2)) > 0, workload.maxStall()::toString);
         }
@@ -53,7 +53,7 @@ final class WorkloadIT {
         List<String> existingKeys = etcdctl.keys("/written/");
         try (Workload workload = Workload.start(cluster.endpoints(), 1);
                 KeyWriter writer = new KeyWriter(cluster.member(0).clientUrl())) {
-            workload.awaitMore(5, TIMEOUT);
+            workload.awaitMoreWrites(5, TIMEOUT);
             assertEquals(List.of(), workload.stopAndFindLostWrites());
             List<String> newKeys = etcdctl.keys("/written/").stream()
                     .filter(key -> !existingKeys.contains(key))

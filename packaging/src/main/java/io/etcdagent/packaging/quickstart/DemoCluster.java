@@ -30,12 +30,12 @@ record DemoCluster(Path image, TestAgents agents) {
     /** Starts the members and their agents, with production timeouts and with fsync enabled. */
     static DemoCluster start(Path image, int members) {
         AgentProgram agent =
-                AgentProgram.ofExecutable(image.resolve("bin/etcd-agent"), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
+                AgentProgram.fromExecutable(image.resolve("bin/etcd-agent"), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
         DemoCluster cluster = new DemoCluster(
                 image,
                 TestAgents.start(AgentsSetup.of(members)
                         .withProgram(agent)
-                        .withEtcd(Map.of(
+                        .withEtcdSettings(Map.of(
                                 "ETCD_HEARTBEAT_INTERVAL",
                                 "100",
                                 "ETCD_ELECTION_TIMEOUT",
@@ -43,7 +43,7 @@ record DemoCluster(Path image, TestAgents agents) {
                                 "ETCD_UNSAFE_NO_FSYNC",
                                 "false"))));
         try (Workload workload = cluster.startWorkload()) {
-            workload.awaitMore(WARM_UP_WRITES, TIMEOUT);
+            workload.awaitMoreWrites(WARM_UP_WRITES, TIMEOUT);
         }
         return cluster;
     }

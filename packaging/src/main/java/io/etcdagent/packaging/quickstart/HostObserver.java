@@ -57,7 +57,7 @@ final class HostObserver {
         }
         BufferedReader requests = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         long startNanos = System.nanoTime();
-        try (OutageObserver observer = OutageObserver.ofHosts(hosts)) {
+        try (OutageObserver observer = OutageObserver.forHosts(hosts)) {
             boolean first = true;
             String request = "";
             while (request != null) {
@@ -65,7 +65,7 @@ final class HostObserver {
                 Optional<SslContext> tls = Optional.of(createTlsContext(Path.of(args[0])));
                 try (Workload workload = Workload.start(endpoints, WRITERS, tls, WRITE_INTERVAL)) {
                     if (first) {
-                        workload.awaitMore(25, TIMEOUT);
+                        workload.awaitMoreWrites(25, TIMEOUT);
                         System.out.println("ready");
                         first = false;
                     }
@@ -92,7 +92,7 @@ final class HostObserver {
     private static void printWrites(Workload workload) {
         try {
             int lost = workload.stopAndFindLostWrites().size();
-            System.out.println("writes " + workload.acknowledged());
+            System.out.println("writes " + workload.acknowledgedCount());
             System.out.println("lost " + lost);
             System.out.println("stall " + workload.maxStall().toMillis() + " ms");
         } catch (AssertionError e) {

@@ -46,8 +46,8 @@ final class Quickstart {
                 agents.stream().map(TestAgent::etcd).toList();
         List<String> failures = new ArrayList<>();
         try (Workload workload = cluster.startWorkload();
-                OutageObserver observer = OutageObserver.ofAgents(agents)) {
-            workload.awaitMore(BASELINE_WRITES, TIMEOUT);
+                OutageObserver observer = OutageObserver.forAgents(agents)) {
+            workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
             for (List<String> ctlArguments : List.of(List.of("health"), List.of("rolling-restart", "-y"))) {
                 String commandLine = "etcd-agentctl " + String.join(" ", ctlArguments);
                 System.out.println("\n$ " + commandLine);
@@ -56,7 +56,7 @@ final class Quickstart {
                     failures.add(commandLine + " failed");
                 }
             }
-            workload.awaitMore(BASELINE_WRITES, TIMEOUT);
+            workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
             // Reads from every member, which also verifies that all are healthy again.
             int lost = workload.stopAndFindLostWrites().size();
             List<Report.Row> rows = new ArrayList<>();
@@ -72,7 +72,7 @@ final class Quickstart {
                         outages));
             }
             failures.addAll(observer.overlappingPlannedOutages());
-            return new Report(rows, workload.acknowledged(), lost, workload.maxStall(), failures);
+            return new Report(rows, workload.acknowledgedCount(), lost, workload.maxStall(), failures);
         }
     }
 

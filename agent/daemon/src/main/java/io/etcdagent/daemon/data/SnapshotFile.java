@@ -112,8 +112,8 @@ public final class SnapshotFile {
     /** Verifies that the file is a complete database. The checksum proves only that the transfer was correct. */
     private static void verifyDatabase(Path file, long bytes) throws IOException, SnapshotException {
         try (BoltFile database = BoltFile.open(file)) {
-            long pages = database.parseMeta().highWaterMark();
-            int pageSize = database.parseMeta().pageSize();
+            long pages = database.meta().highWaterMark();
+            int pageSize = database.meta().pageSize();
             if (database.validMetas().size() < 2 || bytes % pageSize != 0 || pages > bytes / pageSize) {
                 throw new SnapshotException(
                         "inconsistent database file: " + bytes + " bytes, but the meta page lists " + pages

@@ -94,7 +94,7 @@ class RollbackDetectorIT {
                     assertEquals(DataLoss.NONE, node.evaluate());
                 }
             }
-            assertTrue(writers.acknowledged() >= rounds, "too few acknowledged writes");
+            assertTrue(writers.acknowledgedCount() >= rounds, "too few acknowledged writes");
         }
     }
 

@@ -251,9 +251,9 @@ class AuthenticationIT {
         }
     }
 
-    private static void renew(TlsFiles files, IssuedCertificate certificate, AtomicLong clock) throws IOException {
-        Files.write(files.cert().orElseThrow(), Files.readAllBytes(certificate.certificate()));
-        Files.write(files.key().orElseThrow(), Files.readAllBytes(certificate.key()));
+    private static void renew(TlsFiles files, IssuedCertificate source, AtomicLong clock) throws IOException {
+        Files.write(files.cert().orElseThrow(), Files.readAllBytes(source.certificate()));
+        Files.write(files.key().orElseThrow(), Files.readAllBytes(source.key()));
         clock.addAndGet(Duration.ofSeconds(2).toNanos());
     }
 }

@@ -78,13 +78,13 @@ final class FaultScenario {
                         .filter(agent -> agent != leader)
                         .findFirst()
                         .orElseThrow();
-        try (OutageObserver observer = OutageObserver.ofAgents(cluster.all());
+        try (OutageObserver observer = OutageObserver.forAgents(cluster.all());
                 Workload writers =
                         Workload.start(cluster.endpoints(), WRITER_COUNT, Optional.empty(), WRITE_INTERVAL)) {
             FaultScenario scenario = new FaultScenario(faultCase, cluster, target, observer);
             faultCase.fault().inject(scenario);
             cluster.awaitIdle();
-            writers.awaitMore(3, FaultCluster.TIMEOUT);
+            writers.awaitMoreWrites(3, FaultCluster.TIMEOUT);
             return scenario.run(writers);
         }
     }

@@ -52,7 +52,7 @@ class MutualTlsTest {
         assertRefused("untrusted CA", server.sslContext(untrustedCa.issue("operator", NAMES)), protocol);
         assertRefused("expired", server.sslContext(trustedCa.issueExpired("expired", NAMES)), protocol);
         assertRefused("not yet valid", server.sslContext(trustedCa.issueNotYetValid("early", NAMES)), protocol);
-        assertRefused("for servers only", server.sslContext(trustedCa.issueForServers("for-servers", NAMES)), protocol);
+        assertRefused("for servers only", server.sslContext(trustedCa.issueServerOnly("for-servers", NAMES)), protocol);
     }
 
     private void assertRefused(String certificate, SSLContext context, String protocol) {

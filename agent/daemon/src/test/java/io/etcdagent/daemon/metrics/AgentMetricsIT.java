@@ -81,7 +81,7 @@ class AgentMetricsIT {
                 Metric.ALL.stream().map(Metric::name).sorted().toList(),
                 exposition.families().stream().toList());
         assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::type)), exposition.types());
-        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::help)), exposition.helps());
+        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::help)), exposition.helpTexts());
     }
 
     @Test

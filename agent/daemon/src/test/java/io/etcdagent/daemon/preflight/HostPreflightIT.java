@@ -543,7 +543,7 @@ final class HostPreflightIT {
                 authority.issueExpired("expired", LOOPBACK),
                 authority.issueNotYetValid("early", LOOPBACK),
                 authority.issue("elsewhere", List.of("IP:127.0.0.2")),
-                authority.issueForServers("server", LOOPBACK),
+                authority.issueServerOnly("server", LOOPBACK),
                 untrusted)) {
             install(valid);
             assertFindings(emptyView);

@@ -64,7 +64,7 @@ public final class SharedClusterExtension implements ParameterResolver, AfterEac
         return testStore(context)
                 .computeIfAbsent(
                         OutageObserver.class,
-                        key -> OutageObserver.ofAgents(agents(context).all()),
+                        key -> OutageObserver.forAgents(agents(context).all()),
                         OutageObserver.class);
     }
 
@@ -72,8 +72,9 @@ public final class SharedClusterExtension implements ParameterResolver, AfterEac
         return sessionStore(context)
                 .computeIfAbsent(
                         TestAgents.class,
-                        key -> TestAgents.start(
-                                AgentsSetup.of(3).withEtcd(SLOW_ELECTIONS).withEmbedded(InProcessAgent::start)),
+                        key -> TestAgents.start(AgentsSetup.of(3)
+                                .withEtcdSettings(SLOW_ELECTIONS)
+                                .withEmbedded(InProcessAgent::start)),
                         TestAgents.class);
     }
 

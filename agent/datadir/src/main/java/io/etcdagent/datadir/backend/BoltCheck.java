@@ -75,7 +75,7 @@ public final class BoltCheck {
 
     private BoltCheck(BoltFile file, EntryCheck entryCheck) {
         this.file = file;
-        this.meta = file.parseMeta();
+        this.meta = file.meta();
         this.entryCheck = entryCheck;
         this.walker = file.new TreeWalker(collector);
     }

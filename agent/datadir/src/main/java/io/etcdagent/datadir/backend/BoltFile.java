@@ -131,7 +131,7 @@ public final class BoltFile implements Closeable {
     }
 
     /** Returns the meta page of the latest commit at the time the file was opened. */
-    public Meta parseMeta() {
+    public Meta meta() {
         return meta;
     }
 

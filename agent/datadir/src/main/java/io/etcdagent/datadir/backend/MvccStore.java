@@ -122,7 +122,7 @@ public final class MvccStore {
     }
 
     public Info info() throws IOException, CorruptionException {
-        BoltFile.Meta meta = file.parseMeta();
+        BoltFile.Meta meta = file.meta();
         Map<String, ByteString> values = readBucket("meta");
 
         List<String> alarms = new ArrayList<>();

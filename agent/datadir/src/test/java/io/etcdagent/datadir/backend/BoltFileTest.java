@@ -45,15 +45,15 @@ class BoltFileTest {
     void open_oneCorruptMetaPage_usesTheOther() throws Exception {
         byte[] validBytes = writer(4096, 10).bucket("b", entries(10, 10)).write();
         try (BoltFile boltFile = BoltFile.open(writeFile(validBytes))) {
-            assertEquals(7, boltFile.parseMeta().transactionId(), "the newer meta page wins");
+            assertEquals(7, boltFile.meta().transactionId(), "the newer meta page wins");
         }
         for (int page = 0; page < 2; page++) {
             byte[] bytes = validBytes.clone();
             bytes[page * 4096 + 16 + 40] ^= 1;
             Path file = writeFile(bytes);
             try (BoltFile boltFile = BoltFile.open(file)) {
-                assertEquals(7 - page, boltFile.parseMeta().transactionId());
-                assertEquals(4096, boltFile.parseMeta().pageSize());
+                assertEquals(7 - page, boltFile.meta().transactionId());
+                assertEquals(4096, boltFile.meta().pageSize());
             }
             assertEquals(keys(10), read(file, "b"));
             List<String> findings = check(file);

@@ -43,7 +43,7 @@ class CorruptDatabaseIT {
             try (BoltFile file = BoltFile.open(etcd.databaseFile())) {
                 validBytes = Arrays.copyOf(
                         Files.readAllBytes(etcd.databaseFile()),
-                        (int) file.parseMeta().highWaterMark() * PAGE_BYTES);
+                        (int) file.meta().highWaterMark() * PAGE_BYTES);
             }
         }
         assertTrue(isValid(validBytes));
