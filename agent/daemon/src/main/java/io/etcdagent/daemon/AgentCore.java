@@ -71,10 +71,10 @@ public final class AgentCore implements AutoCloseable {
         /** Starts the services that write to etcd under the registry's lease. */
         default void startWorkers() {}
 
-        /** Called after the operations have been closed, and before the registry is. */
+        /** Closes the workers, after the operations and before the registry. */
         default void closeWorkers() {}
 
-        /** Called after the registry has been closed, and before the shared state is. */
+        /** Closes the monitors, after the registry and before the shared state. */
         default void closeMonitors() {}
     }
 

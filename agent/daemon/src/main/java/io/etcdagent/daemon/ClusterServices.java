@@ -32,9 +32,8 @@ import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
- * The lower half of {@link AgentCore}: health checks, and the coordination with other agents through etcd. It is
- * created first because the host monitors depend on it, and the operations in turn depend on those. {@link AgentCore}
- * starts and closes it.
+ * The health checks and the coordination with other agents through etcd. Created before {@link AgentCore}, which starts
+ * and closes it, because the host monitors depend on these services and the operations depend on the monitors.
  */
 public final class ClusterServices {
 

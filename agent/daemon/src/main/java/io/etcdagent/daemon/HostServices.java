@@ -164,7 +164,7 @@ final class HostServices implements AgentCore.Extension {
                 new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes));
     }
 
-    /** Diagnoses the local member, including the problems that its next start would have. */
+    /** Diagnoses the local member, including preflight findings for its next start. */
     DiagnosisReport diagnose() {
         return NextStartDiagnosis.merge(diagnostics.get(), runPreflight());
     }
@@ -173,7 +173,9 @@ final class HostServices implements AgentCore.Extension {
         return state.operationStore().withoutExpectedFindings(host.preflight().check(cluster.latestView()));
     }
 
-    /** Returns the data directory, or empty if it was only guessed: data must never be moved on a guess. */
+    /**
+     * Returns the data directory, or empty if its location is uncertain, so that the wrong directory is never moved.
+     */
     private Optional<DataDirectory> dataDirectory() {
         return config.member()
                 .filter(member -> member.settings().dataDirectory().certain())

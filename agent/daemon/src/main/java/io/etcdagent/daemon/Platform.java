@@ -54,21 +54,20 @@ class Platform {
     }
 
     /**
-     * Returns the check of etcd's next start.
+     * Creates the preflight check for etcd's next start.
      *
-     * @param sandboxed the directories that the sandbox may hide from this process
+     * @param sandboxedPaths the directories that the sandbox may hide from this process
      */
-    Preflight preflight(AgentConfig config, List<Path> sandboxed) {
+    Preflight preflight(AgentConfig config, List<Path> sandboxedPaths) {
         return new HostPreflight(
                 () -> discovery().readNextStart(config.unit()),
                 JoinSettings.FILE,
                 config.stateDirectory(),
                 config.tls().map(TlsFiles::ca),
-                sandboxed,
+                sandboxedPaths,
                 time());
     }
 
-    /** Returns the unit that runs etcd. */
     EtcdUnit unit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
         return new SystemdUnit(
                 config.unit(),
@@ -77,7 +76,7 @@ class Platform {
                         JoinSettings.FILE, () -> discovery().findJoinBlocker(config.unit(), JoinSettings.FILE)));
     }
 
-    /** Returns the kind of {@link #unit}, as reported by the API. */
+    /** Returns the kind of unit that runs etcd, as reported by the API. */
     String unitKind() {
         return "systemd";
     }
@@ -85,12 +84,12 @@ class Platform {
     /** Called once at startup, before the first health check. Does nothing here, because systemd starts etcd at boot. */
     void initializeUnit(EtcdUnit unit, OperationStore operationStore, UnitHistory history) throws UnitException {}
 
-    /** Returns the hooks that can run while etcd is stopped. */
+    /** Creates the hooks that run while etcd is stopped. */
     Hooks hooks(AgentConfig config, StateDirectory state) throws UnitException {
         return new SystemdHooks(HookType.RESTART, config.unit());
     }
 
-    /** Returns the hooks that run after each backup. */
+    /** Creates the hooks that run after each backup. */
     BackupHooks backupHooks(AgentConfig config, StateDirectory state, Time time) throws UnitException {
         return new BackupHooks(HookType.BACKUP.directory(), new SystemdHooks(HookType.BACKUP, config.unit()), time);
     }
@@ -125,7 +124,7 @@ class Platform {
         return NodeMonitor.INTERVAL;
     }
 
-    /** Returns how long a member's turn in a rollout waits for a failed gate to pass. */
+    /** Returns how long a rollout waits for a failed gate to pass. */
     Duration rolloutGateTimeout() {
         return Rollouts.DEFAULT_GATE_TIMEOUT;
     }

@@ -65,7 +65,7 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    Preflight preflight(AgentConfig config, List<Path> sandboxed) {
+    Preflight preflight(AgentConfig config, List<Path> sandboxedPaths) {
         return new HostPreflight(
                 () -> ChildProcessDiscovery.nextStart(binary, environmentFile, stateDirectory),
                 ChildProcessUnit.joinFile(stateDirectory),
@@ -125,7 +125,7 @@ class ChildProcessPlatform extends Platform {
         Path hookDirectory = directory.resolve("backup.d");
         // A separate state directory keeps backup hooks and restart hooks from interfering with each other.
         return new BackupHooks(
-                hookDirectory, new ChildProcessHooks(hookDirectory, state.path().resolve("backup-steps")), time);
+                hookDirectory, new ChildProcessHooks(hookDirectory, state.path().resolve("backup-hooks")), time);
     }
 
     @Override

@@ -76,18 +76,18 @@ final class DataApiIT {
                 revisions.add(writer.delete(key(5_000)));
             }
             for (long revision : revisions) {
-                List<KeyView> expected = readWithEtcdctl(agents, "/same/", revision);
+                List<KeyView> expected = readWithEtcdctl(agents, "/data/", revision);
                 KeyListing listing = KeyListing.fetch(
-                        agents.get(2), KeyListing.prefixQuery("/same/").revision(revision));
+                        agents.get(2), KeyListing.prefixQuery("/data/").revision(revision));
                 assertEquals(revision, listing.header().revision());
                 assertEquals(expected, listing.keys(), "at " + revision);
             }
-            assertFalse(readWithEtcdctl(agents, "/same/", revisions.get(9)).isEmpty());
+            assertFalse(readWithEtcdctl(agents, "/data/", revisions.get(9)).isEmpty());
         }
     }
 
     private static byte[] key(int number) {
-        byte[] key = ("/same/" + number / 100 + "/x").getBytes(UTF_8);
+        byte[] key = ("/data/" + number / 100 + "/x").getBytes(UTF_8);
         key[key.length - 1] = (byte) (number % 100 + 150);
         return key;
     }
@@ -96,18 +96,18 @@ final class DataApiIT {
     void keysAndWatch_compactedRevision_reportOldestRevision(TestAgents agents) throws Exception {
         try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
             TestAgent agent = agents.get(0);
-            writer.put("/gone", "1").flush();
-            long oldestRevision = writer.put("/gone", "2").flush();
-            writer.put("/gone", "3").flush();
+            writer.put("/compacted", "1").flush();
+            long oldestRevision = writer.put("/compacted", "2").flush();
+            writer.put("/compacted", "3").flush();
             writer.compact(oldestRevision);
 
             String listError = expectProblem(() -> KeyListing.fetch(
-                            agent, KeyListing.prefixQuery("/gone").revision(oldestRevision - 1)))
+                            agent, KeyListing.prefixQuery("/compacted").revision(oldestRevision - 1)))
                     .detail();
             assertTrue(listError.contains("with revision " + oldestRevision + " or later"), listError);
             String watchError = expectProblem(() -> {
                         try (DataStream watch = agent.client()
-                                .watch(KeyListing.prefixQuery("/gone").revision(oldestRevision - 1), TIMEOUT)) {
+                                .watch(KeyListing.prefixQuery("/compacted").revision(oldestRevision - 1), TIMEOUT)) {
                             watch.next();
                         }
                     })

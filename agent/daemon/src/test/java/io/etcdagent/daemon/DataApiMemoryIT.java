@@ -73,7 +73,7 @@ final class DataApiMemoryIT {
             for (int i = 0; i < 10; i++) {
                 try (DataStream abandonedStream =
                         openWithRetry(() -> agent.client().keys(KeyListing.prefixQuery("/many/"), TIMEOUT))) {
-                    assertTrue(abandonedStream.next().key() != null);
+                    assertNotNull(abandonedStream.next().key());
                 }
             }
             Await.until(
@@ -93,7 +93,7 @@ final class DataApiMemoryIT {
         assertTrue(growthKib < 16 * 1024, "RSS grew by " + growthKib + " KiB");
     }
 
-    /** Opens the maximum number of streams with the largest possible values, and sends more requests on top. */
+    /** Opens the maximum number of streams with the largest possible values, and then sends additional requests. */
     @Test
     void streams_maxConcurrency_fitInHeap() throws Exception {
         TestAgent agent = agents.get(0);
@@ -146,7 +146,7 @@ final class DataApiMemoryIT {
         }
         try (DataStream watch = openWithRetry(() -> agent.client().watch(watchQuery, TIMEOUT))) {
             for (int i = 0; i < 24 + 38_000; i++) {
-                assertTrue(watch.next().event() != null);
+                assertNotNull(watch.next().event());
             }
         }
     }

@@ -95,7 +95,7 @@ final class DefragmentIT {
         assertEquals(OperationState.REFUSED, result.state(), result.message());
         assertEquals("Defragmentation refused. Nothing was changed.", result.message());
         assertTrue(result.gates().stream().anyMatch(gate -> !gate.passed()), result::toString);
-        assertEquals(null, agent.client().lock().disruption());
+        assertNull(agent.client().lock().disruption());
         peer.runToSuccess(OperationKind.START);
     }
 
@@ -113,7 +113,7 @@ final class DefragmentIT {
         OperationView result = agent.awaitResult(operationId);
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertTrue(agent.etcd().isPresent());
-        assertEquals(null, agent.client().lock().disruption());
+        assertNull(agent.client().lock().disruption());
     }
 
     private long dbSize(TestAgent agent) throws Exception {

@@ -32,15 +32,15 @@ import java.util.Optional;
  */
 public final class FaultInjectingAgent {
 
+    /** Runs the agent in a separate process, which a test can kill. */
+    static final AgentProgram PROGRAM = new AgentProgram(FaultInjectingAgent.class.getName(), Map.of());
+
     private FaultInjectingAgent() {}
 
     public static void main(String[] arguments) throws InterruptedException {
         Map<String, String> environment = System.getenv();
         System.exit(Main.run(arguments, environment, System.out, System.err, createPlatform(environment)));
     }
-
-    /** Runs the agent in a separate process, which a test can kill. */
-    static final AgentProgram PROGRAM = new AgentProgram(FaultInjectingAgent.class.getName(), Map.of());
 
     /** Stops an agent and starts it again as {@link #PROGRAM}. */
     static void restartAsProcess(TestAgent agent) {

@@ -94,8 +94,7 @@ final class HealthReportingIT {
         TestAgent victim = agents.followers().get(0);
         TestAgent peer = agents.followers().get(1);
         Optional<ExternalChange> initialChange = externalChange(victim);
-        // An agent gets the exit status only of an etcd that it started. That restart must not count as an external
-        // change.
+        // The agent can read etcd's exit status only if it started etcd. This restart is not an external change.
         victim.runToSuccess(OperationKind.RESTART);
         victim.client().freshHealth();
         assertEquals(initialChange, externalChange(victim));
@@ -185,7 +184,7 @@ final class HealthReportingIT {
         assertEquals(503, watchError.problem().status(), watchError.getMessage());
         try (DataStream keys = survivor.client().keys(query.stale(), TIMEOUT)) {
             assertTrue(keys.header().stale());
-            assertTrue(keys.next().key() != null);
+            assertNotNull(keys.next().key());
         }
         try (Download snapshot = survivor.client().snapshot("", TIMEOUT)) {
             assertTrue(snapshot.contentLength() > 0);

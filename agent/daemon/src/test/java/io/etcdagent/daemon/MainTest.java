@@ -84,7 +84,7 @@ class MainTest {
     @ParameterizedTest
     @ValueSource(strings = {"--check-config", ""})
     void run_invalidSettings_printsEachAndExitsWithTwo(String option) throws Exception {
-        Map<String, String> environment = Map.of("ETCD_AGENT_SOKET", "x", "ETCD_AGENT_LOG_LEVEL", "loud");
+        Map<String, String> environment = Map.of("ETCD_AGENT_SOKET", "x", "ETCD_AGENT_LOG_LEVEL", "verbose");
 
         RunResult result = option.isEmpty() ? run(environment) : run(environment, option);
 
@@ -92,7 +92,7 @@ class MainTest {
         assertEquals(
                 List.of(
                         "etcd-agent: ETCD_AGENT_SOKET is not a valid setting; see: etcd-agent --help",
-                        "etcd-agent: ETCD_AGENT_LOG_LEVEL is not error, warn, info or debug: loud"),
+                        "etcd-agent: ETCD_AGENT_LOG_LEVEL is not error, warn, info or debug: verbose"),
                 result.err());
     }
 

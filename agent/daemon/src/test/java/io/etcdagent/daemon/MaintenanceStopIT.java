@@ -59,7 +59,7 @@ final class MaintenanceStopIT {
                 refusal.gates().stream().anyMatch(gate -> gate.evidence().contains("is stopped for maintenance")),
                 refusal.gates()::toString);
         assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
-        assertRefused(() -> unlock(agent, "another", true), "not to another");
+        assertRefused(() -> unlock(agent, "other-id", true), "not to other-id");
         assertRefused(() -> unlock(agent, stopId, false), "To start the member: etcd-agentctl start");
         assertRefused(() -> unlock(peer, stopId, false), "Only the agent of");
         assertNull(unlock(peer, stopId, true).disruption());
@@ -70,7 +70,7 @@ final class MaintenanceStopIT {
         assertRefused(() -> unlock(agent, stopId, false), "There is no disruption record");
     }
 
-    /** A reboot or package upgrade can start the member. Here, an agent that has lost its checkpoint does. */
+    /** Simulates a start by a reboot or package upgrade, using an agent that has lost its checkpoint. */
     @Test
     void stop_memberStartedExternally_keepsRecordUntilStart() throws Exception {
         agent.runToSuccess(OperationKind.STOP);

@@ -136,8 +136,8 @@ final class RecoverIT {
     }
 
     /**
-     * The agent is killed at the point of no return, and again before the data is moved. The join settings must be in
-     * place by then, or an etcd without data would bootstrap a new cluster.
+     * The agent is killed just before the member is removed, and again before the data is moved. The join settings must
+     * exist by then, or an etcd without data would bootstrap a new cluster.
      */
     @Test
     void recover_removedMemberAndAgentKilledTwice_resumes() throws Exception {
@@ -312,7 +312,7 @@ final class RecoverIT {
                 TIMEOUT,
                 () -> target.client().operation(operationId).message(),
                 message -> message.contains("has hash") && message.contains("etcd-agentctl cancel " + operationId));
-        assertNotEquals(null, agents.leader().client().lock().disruption());
+        assertNotNull(agents.leader().client().lock().disruption());
 
         target.client().cancelOperation(operationId);
         OperationView result = target.awaitResult(operationId);

@@ -48,8 +48,7 @@ final class RecoverMultipleFailuresIT {
             List<TestAgent> failedAgents = agents.followers().subList(0, 2);
             failedAgents.forEach(RecoverMultipleFailuresIT::loseDisk);
 
-            // Before etcd 3.5.30 and 3.6.11, this stops after the removal and resumes once the other member is
-            // replaced.
+            // Before etcd 3.5.30 and 3.6.11, this recovery pauses after the removal until the other member is replaced.
             recover(failedAgents.get(0));
             assertNull(leader.client().lock().disruption());
             failedAgents.get(0).kill();

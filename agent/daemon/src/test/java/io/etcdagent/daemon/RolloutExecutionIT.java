@@ -165,8 +165,8 @@ final class RolloutExecutionIT {
                 "the restarted agent waits for the lock",
                 TIMEOUT,
                 () -> first.client().operations().operations().get(0),
-                newLeaderId -> newLeaderId.state() == OperationState.RUNNING
-                        && newLeaderId.message().contains("waiting for"));
+                operation -> operation.state() == OperationState.RUNNING
+                        && operation.message().contains("waiting for"));
         assertEquals(List.of(), observer.stoppedMembers());
         etcdctl.run("lease", "revoke", lease);
 

@@ -137,7 +137,9 @@ public record ConfigReport(
         return problems;
     }
 
-    /** Returns whether discovery should be repeated once etcd is running. At boot, both services start concurrently. */
+    /**
+     * Returns whether discovery must be repeated once etcd is running, as when the agent starts before etcd at boot.
+     */
     public boolean isProvisional() {
         return !values.isSet(Setting.ENDPOINT) && discovered.isProvisional();
     }

@@ -84,7 +84,7 @@ class AgentConfigTest {
                 invalid(Setting.WARN_LEADER_CHANGES, "3.5"),
                 invalid(Setting.WARN_RAFT_LAG, "no"),
                 invalid(Setting.WARN_OPEN_FILES, "many"),
-                invalid(Setting.LOG_LEVEL, "INFO", "loud"));
+                invalid(Setting.LOG_LEVEL, "INFO", "verbose"));
     }
 
     @Test
@@ -118,7 +118,7 @@ class AgentConfigTest {
         Map<String, String> environment = new HashMap<>();
         environment.put("ETCD_AGENT_SOCKET", "/s/agent.sock");
         environment.put("ETCD_AGENT_STATE_DIR", "/s/state");
-        environment.put("ETCD_AGENT_PREFIX", "/ours");
+        environment.put("ETCD_AGENT_PREFIX", "/custom");
         environment.put("ETCD_AGENT_ENDPOINT", "https://[::1]:12379");
         environment.put("ETCD_AGENT_CACERT", "/pki/ca.pem");
         environment.put("ETCD_AGENT_CERT", "/pki/cert.pem");
@@ -136,7 +136,7 @@ class AgentConfigTest {
         environment.put("ETCD_AGENT_LISTEN_CERT", "/pki/server.pem");
         environment.put("ETCD_AGENT_LISTEN_KEY", "/pki/server-key.pem");
         environment.put("ETCD_AGENT_LISTEN_CACERT", "/pki/clients.pem");
-        environment.put("ETCD_AGENT_REMOTE_OBSERVE", "cn:a monitor, ip:fd00::1");
+        environment.put("ETCD_AGENT_REMOTE_OBSERVE", "cn:my monitor, ip:fd00::1");
         environment.put("ETCD_AGENT_REMOTE_INSPECT", "email:ops@example.org");
         environment.put("ETCD_AGENT_REMOTE_OPERATE", "uri:spiffe://example/controller,dns:ctl.example");
         environment.put("ETCD_AGENT_METRICS_LISTEN", "127.0.0.1:2391");
@@ -148,7 +148,7 @@ class AgentConfigTest {
                 new AgentConfig(
                         Path.of("/s/agent.sock"),
                         Path.of("/s/state"),
-                        new Keys("/ours"),
+                        new Keys("/custom"),
                         URI.create("https://[::1]:12379"),
                         Optional.of(new TlsFiles(
                                 Path.of("/pki/ca.pem"),
@@ -173,7 +173,7 @@ class AgentConfigTest {
                                         Path.of("/pki/clients.pem")),
                                 new CertificateRoles(
                                         List.of(
-                                                new CertificateRoles.Name(Kind.CN, "a monitor"),
+                                                new CertificateRoles.Name(Kind.CN, "my monitor"),
                                                 new CertificateRoles.Name(Kind.IP, "fd00::1")),
                                         List.of(new CertificateRoles.Name(Kind.EMAIL, "ops@example.org")),
                                         List.of(
@@ -260,10 +260,10 @@ class AgentConfigTest {
         List<String> errors = errors(Map.of(
                 "ETCD_AGENT_SOKET", "x",
                 "ETCD_AGENT_SOCKET", "agent.sock",
-                "ETCD_AGENT_ENDPOINT", "nowhere",
+                "ETCD_AGENT_ENDPOINT", "invalid",
                 "ETCD_AGENT_KEY", "/pki/key.pem",
                 "ETCD_AGENT_UNIT", "etcd",
-                "ETCD_AGENT_LOG_LEVEL", "loud"));
+                "ETCD_AGENT_LOG_LEVEL", "verbose"));
 
         List<String> prefixes = List.of(
                 "ETCD_AGENT_SOKET is not a valid setting",
@@ -287,8 +287,7 @@ class AgentConfigTest {
                 List.of("ETCD_AGENT_ETCD_USER", "ETCD_AGENT_ETCD_PASSWORD_FILE"));
         pairsByError.forEach((error, pair) -> {
             for (String variable : pair) {
-                Map<String, String> environment =
-                        Map.of(variable, "/somewhere/file", "ETCD_AGENT_CACERT", "/pki/ca.pem");
+                Map<String, String> environment = Map.of(variable, "/etc/file", "ETCD_AGENT_CACERT", "/pki/ca.pem");
                 assertEquals(List.of(error), errors(environment), variable);
             }
         });
@@ -339,13 +338,19 @@ class AgentConfigTest {
                 config.tls());
 
         AgentConfig overridden = config(
-                Map.of("ETCD_AGENT_CERT", "/own/cert.pem", "ETCD_AGENT_KEY", "/own/key.pem", "ETCD_AGENT_CACERT", ""),
+                Map.of(
+                        "ETCD_AGENT_CERT",
+                        "/custom/cert.pem",
+                        "ETCD_AGENT_KEY",
+                        "/custom/key.pem",
+                        "ETCD_AGENT_CACERT",
+                        ""),
                 tls);
         assertEquals(
                 Optional.of(new TlsFiles(
                         Path.of("/etcd/ca.pem"),
-                        Optional.of(Path.of("/own/cert.pem")),
-                        Optional.of(Path.of("/own/key.pem")))),
+                        Optional.of(Path.of("/custom/cert.pem")),
+                        Optional.of(Path.of("/custom/key.pem")))),
                 overridden.tls());
     }
 
@@ -357,7 +362,7 @@ class AgentConfigTest {
 
         assertEquals(
                 List.of("ETCD_AGENT_CERT and ETCD_AGENT_KEY must be set together"),
-                errors(Map.of(variable, "/own/file.pem"), tls));
+                errors(Map.of(variable, "/custom/file.pem"), tls));
     }
 
     @Test

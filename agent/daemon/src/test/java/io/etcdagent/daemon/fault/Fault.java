@@ -100,7 +100,7 @@ enum Fault {
 
     /** The operator cancels the restart while another agent waits for the lock. */
     CANCELED {
-        /** Applies only where there is something to undo. */
+        /** Applies only where the operation has a disruption record to remove. */
         @Override
         boolean isApplicableAt(InjectionPoint point) {
             return point.isBeforeRecheck() && point.hasDisruptionRecord();
@@ -154,8 +154,8 @@ enum Fault {
         }
 
         /**
-         * An operation that is past its recheck and not yet verified must start etcd again. In all other cases the
-         * operator has to.
+         * The operation must restart etcd if it is past its recheck and has not verified the member yet. Otherwise the
+         * operator starts the member.
          */
         @Override
         void inject(FaultScenario scenario) {
@@ -217,9 +217,9 @@ enum Fault {
 
     /** The expected effect on the target's etcd. */
     enum Expectation {
-        /** It was never stopped. */
+        /** etcd was never stopped. */
         NOT_STOPPED,
-        /** It was stopped exactly once, and a new process is serving. */
+        /** etcd was stopped exactly once, and a new process is serving. */
         RESTARTED,
         /** Either outcome is correct, depending on timing. */
         EITHER

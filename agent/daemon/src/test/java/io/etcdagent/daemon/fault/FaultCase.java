@@ -16,7 +16,7 @@ record FaultCase(Fault fault, InjectionPoint point, boolean leader) {
     /** Kept small, because the simulation covers many more combinations. */
     private static final int RANDOM_CASE_COUNT = 2;
 
-    /** The worst point for each fault, unless another integration or host test already covers it. */
+    /** The most dangerous point for each fault, unless another integration or host test already covers it. */
     private static final Set<String> FIXED_CASES = Set.of(
             "move-leader.after/leader-moved/leader",
             "record.after/agent-frozen-peer-down",

@@ -76,7 +76,7 @@ class AgentSimulationTest {
         /** Whether a stop of this member has ever been requested. */
         private boolean stopRequested;
 
-        /** Whether the next start was ever made harmful, in which case the member may stay down until it is started. */
+        /** Whether a harmful start was ever injected, in which case the member may stay down until it is repaired. */
         private boolean hadHarmfulStart;
 
         private Host(Scheduler scheduler, SimulatedEtcd etcd, String name) {
@@ -601,7 +601,7 @@ class AgentSimulationTest {
             case 0 -> host.crash(Duration.ofSeconds(1));
             // Only the rescue timer can start etcd.
             case 1 -> unit.denyStarts();
-            // As above, but the restarted agent has only the disruption record.
+            // As above, but the checkpoint is lost, so the restarted agent relies on the disruption record.
             case 2 -> {
                 unit.denyStarts();
                 host.disk.wipe();
@@ -735,13 +735,13 @@ class AgentSimulationTest {
         });
     }
 
-    /** Each reboot also kills the agent that is running the rollout step. */
+    /** Each reboot also kills the agent that is running the hook. */
     @Test
     void rollout_rebootHook_rebootsEachHostOnce() {
         assertRebootRollout(false, boots -> boots.equals(List.of("boot 2", "boot 2", "boot 2")));
     }
 
-    /** Otherwise the host would be rebooted in an endless loop. */
+    /** Repeating the hook would reboot the host in an endless loop. */
     @Test
     void rollout_checkpointLostInReboot_doesNotRebootAgain() {
         assertRebootRollout(true, boots -> boots.contains("boot 2") && !boots.contains("boot 3"));
@@ -778,7 +778,7 @@ class AgentSimulationTest {
         });
     }
 
-    /** This happens when an agent's configuration is copied from another host. */
+    /** An agent can have a peer's endpoint if its configuration was copied from that host. */
     @Test
     void wrongEndpoint_doesNotRemovePeerRecord() {
         Scheduler.runMany(5, scheduler -> {
@@ -799,7 +799,7 @@ class AgentSimulationTest {
         });
     }
 
-    /** Required to reproduce failures. Messages are not compared, because operation IDs are random. */
+    /** Determinism is required to reproduce failures. Messages are not compared, because operation IDs are random. */
     @Test
     void sameSeed_producesSameTrace() {
         assertEquals(traceWithoutMessages(1), traceWithoutMessages(1));

@@ -24,7 +24,7 @@ class BackupSimulationTest {
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
     private static final Duration INTERVAL = Duration.ofMinutes(3);
 
-    /** Covers the expiry of a dead agent's lease, plus the delay of each agent behind those ranked before it. */
+    /** Covers the expiry of a dead agent's lease, plus the rank-based delay before another agent takes over. */
     private static final Duration TAKEOVER_TIMEOUT = Duration.ofMinutes(2);
 
     /** A host with a fake backup directory. Its state survives restarts of its agent. */
@@ -99,7 +99,7 @@ class BackupSimulationTest {
                     cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "take backup");
             backingUp = false;
             cluster.completed.add(new CompletedBackup(name, startNanos));
-            return new Backup(Path.of("/backups/one"), process.now(), 1, 1, false);
+            return new Backup(Path.of("/backups/etcd.db"), process.now(), 1, 1, false);
         }
     }
 
@@ -208,7 +208,7 @@ class BackupSimulationTest {
         });
     }
 
-    /** Otherwise the loss of one disk could destroy all backups. */
+    /** If one host took every backup, the loss of its disk would destroy them all. */
     @Test
     void backup_alternatesBetweenFollowers() {
         Scheduler.runMany(10, scheduler -> {

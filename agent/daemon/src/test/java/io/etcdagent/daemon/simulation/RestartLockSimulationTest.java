@@ -86,8 +86,7 @@ class RestartLockSimulationTest {
                     removeStaleRecord(record);
                     long removedToken = runCriticalSection(lock, record);
                     if (scheduler.random().nextInt(4) == 0) {
-                        // Simulates a retry after a lost response. Another host may have created its own record by
-                        // then.
+                        // Simulates a retry after a lost response. Another host may own the record by then.
                         scheduler.sleep(Duration.ofSeconds(3), "lost response");
                         record.clear(removedToken);
                     }

@@ -28,8 +28,8 @@ class SchedulerTest {
                 scheduler.yieldToOthers("after read");
                 count[0] = value + 1;
             };
-            Time.Worker first = time.start("one", increment);
-            Time.Worker second = time.start("two", increment);
+            Time.Worker first = time.start("first", increment);
+            Time.Worker second = time.start("second", increment);
             first.join(SECOND);
             second.join(SECOND);
             assertEquals(2, count[0]);
@@ -46,7 +46,7 @@ class SchedulerTest {
         Scheduler.SimulationFailure replayed =
                 assertThrows(Scheduler.SimulationFailure.class, () -> Scheduler.run(failingSeeds.get(0), race));
         assertTrue(replayed.getMessage().contains("-Dsimulation.seed=" + failingSeeds.get(0)), replayed.getMessage());
-        assertTrue(replayed.getMessage().contains("a/two"), replayed.getMessage());
+        assertTrue(replayed.getMessage().contains("a/second"), replayed.getMessage());
     }
 
     @Test

@@ -160,7 +160,7 @@ final class SimulatedAgent {
                 new Backups.BackupConfig(
                         Optional.of(interval), files.directory(), new BackupFiles.Retention(1, interval)),
                 files,
-                new BackupHooks(Path.of("/nowhere/backup.d"), hooks, time),
+                new BackupHooks(Path.of("/nonexistent/backup.d"), hooks, time),
                 nameOrId -> cluster.connection(""),
                 cluster::latestView,
                 cluster::localNode,

@@ -73,7 +73,7 @@ final class SimulatedEtcd {
         private Node(String host) {
             this.host = host;
             List<URI> peerUrls = List.of(URI.create("http://" + host + ":2380"));
-            // Any number, but the same in each run.
+            // An arbitrary but deterministic ID.
             MemberId id = new MemberId(peerUrls.hashCode() * 31L * 0x9E3779B97F4A7C15L | 1);
             this.member = new Member(id, host, peerUrls, List.of(URI.create("http://" + host + ":2379")), false);
         }
@@ -103,22 +103,22 @@ final class SimulatedEtcd {
             return exitStatus;
         }
 
-        /** Returns whether it accepts connections and takes part in elections. */
+        /** Returns whether the member accepts connections and takes part in elections. */
         boolean isListening() {
             return phase == Phase.JOINING || phase == Phase.READY;
         }
 
-        /** Returns whether it serves clients. */
+        /** Returns whether the member serves clients. */
         boolean isReady() {
             return phase == Phase.READY;
         }
 
-        /** Returns whether it is connected to a leader, which may have lost its quorum. */
+        /** Returns whether the member is connected to a leader, which may have lost its quorum. */
         boolean isConnectedToLeader() {
             return isReady() && reachableLeader(this).isPresent();
         }
 
-        /** Returns whether it can serve linearizable requests. */
+        /** Returns whether the member can serve linearizable requests. */
         boolean hasQuorum() {
             return isReady()
                     && reachableLeader(this)

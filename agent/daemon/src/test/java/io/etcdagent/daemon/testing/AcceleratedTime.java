@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 
-/** Real threads with a controllable clock. Waits of up to 15 seconds are shortened to one millisecond. */
+/** A {@link FakeTime} that shortens waits of up to 15 seconds to one millisecond. */
 public final class AcceleratedTime extends FakeTime {
 
     private static final Duration MAX_SKIPPED_WAIT = Duration.ofSeconds(15);

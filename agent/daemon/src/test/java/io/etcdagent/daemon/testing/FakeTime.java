@@ -5,7 +5,7 @@ import java.time.Instant;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
-/** Real threads and waits with controllable clocks. */
+/** A {@link SystemTime} with controllable clocks. Threads and waits are real. */
 public class FakeTime extends SystemTime {
 
     private final LongSupplier nanos;

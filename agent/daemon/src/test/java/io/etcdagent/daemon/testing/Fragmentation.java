@@ -24,11 +24,11 @@ public final class Fragmentation {
     /** Frees about 10 MiB of pages, and waits until most of the member's database file is unused. */
     public void create() throws EtcdException {
         for (int i = 0; i < KEY_COUNT; i++) {
-            member.commit(Transaction.begin().put("/waste/" + i, VALUE), TIMEOUT);
+            member.commit(Transaction.begin().put("/filler/" + i, VALUE), TIMEOUT);
         }
         long revision = 0;
         for (int i = 0; i < KEY_COUNT; i++) {
-            revision = member.commit(Transaction.begin().delete("/waste/" + i), TIMEOUT)
+            revision = member.commit(Transaction.begin().delete("/filler/" + i), TIMEOUT)
                     .revision();
         }
         new Etcdctl(member.endpoint()).run("compact", "--physical", Long.toString(revision));
@@ -37,7 +37,7 @@ public final class Fragmentation {
 
     /** bbolt reports pages as free only after the transaction that follows the one that freed them. */
     private MemberStatus writeAndGetStatus() throws EtcdException {
-        member.commit(Transaction.begin().put("/waste/again", ""), TIMEOUT);
+        member.commit(Transaction.begin().put("/filler/last", ""), TIMEOUT);
         return member.status(TIMEOUT);
     }
 
