@@ -90,8 +90,8 @@ final class Agent implements AutoCloseable {
 
         // Locks the directory, so that a second agent fails here.
         stateDirectory = StateDirectory.lock(config.stateDirectory());
-        EtcdUnit unit = platform.unit(config, stateDirectory);
-        state = LocalState.load(stateDirectory.path(), platform.operationStore(stateDirectory), time);
+        EtcdUnit unit = platform.createUnit(config, stateDirectory);
+        state = LocalState.load(stateDirectory.path(), platform.createOperationStore(stateDirectory), time);
         threads = new ThreadPools();
         tls = config.tls().map(files -> new ClientTls(files, time::nanos));
         Credentials credentials = new Credentials(
@@ -99,10 +99,10 @@ final class Agent implements AutoCloseable {
                 config.tls().flatMap(TlsFiles::cert),
                 config.keys().prefix());
         host = new LocalHost(
-                new NodeIdentity(hostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
+                new NodeIdentity(readHostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
                 unit,
-                platform.hooks(config, stateDirectory),
-                platform.preflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
+                platform.createHooks(config, stateDirectory),
+                platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
                 BootId::read,
                 new GrpcConnections(threads.eventLoop, threads.socketType, threads.probeExecutor, tls, credentials),
                 threads.probeExecutor,
@@ -127,7 +127,7 @@ final class Agent implements AutoCloseable {
                 cluster,
                 rollbacks,
                 tls,
-                platform.backupHooks(config, stateDirectory, time));
+                platform.createBackupHooks(config, stateDirectory, time));
         core = new AgentCore(coreConfig, host, state, cluster, services.newDataAccess(), counters, services);
 
         healthApi = new HealthApi(
@@ -161,7 +161,7 @@ final class Agent implements AutoCloseable {
     }
 
     /** Reads the host name from the kernel, because a DNS lookup can hang. */
-    private static String hostName() {
+    private static String readHostName() {
         try {
             return Files.readString(Path.of("/proc/sys/kernel/hostname"), StandardCharsets.UTF_8)
                     .strip();

@@ -163,7 +163,7 @@ public final class AgentCore implements AutoCloseable {
                 coordination,
                 lifecycle,
                 hookRunner,
-                host.boot(),
+                host.bootIdSource(),
                 procedures,
                 state.operationHistory(),
                 counters::trackOperation,

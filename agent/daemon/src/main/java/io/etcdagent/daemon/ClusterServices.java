@@ -68,7 +68,7 @@ public final class ClusterServices {
                 state.directory(),
                 host.identity(),
                 state.memberCache(),
-                host.boot(),
+                host.bootIdSource(),
                 state.operationStore()::lastOperation,
                 time);
         probe = new ClusterProbe(
@@ -87,8 +87,8 @@ public final class ClusterServices {
                 config.healthInterval(),
                 time);
 
-        coordinationClient =
-                new EtcdFailover(this::localMemberLast, COORDINATION_ATTEMPT_TIMEOUT, time::nanos, this::clusterId);
+        coordinationClient = new EtcdFailover(
+                this::connectionsLocalLast, COORDINATION_ATTEMPT_TIMEOUT, time::nanos, this::clusterId);
         lock = new RestartLock(
                 coordinationClient,
                 config.keys(),
@@ -137,7 +137,7 @@ public final class ClusterServices {
 
     /** Creates a client for reading application data. It tries the local member first. */
     EtcdFailover newDataClient() {
-        return new EtcdFailover(this::localMemberFirst, DATA_ATTEMPT_TIMEOUT, host.time()::nanos, this::clusterId);
+        return new EtcdFailover(this::connectionsLocalFirst, DATA_ATTEMPT_TIMEOUT, host.time()::nanos, this::clusterId);
     }
 
     /** Returns the cluster as of the latest health check. Does not block. */
@@ -185,14 +185,14 @@ public final class ClusterServices {
         return latestView().members().map(MemberList::clusterId);
     }
 
-    private List<EtcdConnection> localMemberLast() {
+    private List<EtcdConnection> connectionsLocalLast() {
         return latestView().endpointsRemoteFirst(config.endpoint()).stream()
                 .map(host.connections()::get)
                 .toList();
     }
 
-    private List<EtcdConnection> localMemberFirst() {
-        return Stream.concat(Stream.of(host.connections().get(config.endpoint())), localMemberLast().stream())
+    private List<EtcdConnection> connectionsLocalFirst() {
+        return Stream.concat(Stream.of(host.connections().get(config.endpoint())), connectionsLocalLast().stream())
                 .distinct()
                 .toList();
     }

@@ -19,7 +19,7 @@ public record LocalHost(
         EtcdUnit unit,
         Hooks hooks,
         Preflight preflight,
-        UnitHistory.BootIdSource boot,
+        UnitHistory.BootIdSource bootIdSource,
         EtcdConnections connections,
         ExecutorService probeExecutor,
         Time time) {}

@@ -109,14 +109,14 @@ public final class Main {
         }
         return switch (arguments.length == 0 ? "" : arguments[0]) {
             case "" -> main.serve();
-            case "--help", "-h" -> main.help();
+            case "--help", "-h" -> main.printHelp();
             case "--version" -> {
                 out.println("etcd-agent " + version());
                 yield 0;
             }
             case "--check-config" -> main.checkConfig();
             case "--check-start" -> main.checkStart();
-            case "--data-paths" -> main.dataPaths();
+            case "--data-paths" -> main.printDataPaths();
             default -> main.fail(EXIT_USAGE, "unknown option: " + arguments[0] + "; see: etcd-agent --help");
         };
     }
@@ -131,7 +131,7 @@ public final class Main {
         return status;
     }
 
-    private int help() {
+    private int printHelp() {
         out.print(HELP);
         for (Setting setting : Setting.values()) {
             out.println();
@@ -148,17 +148,18 @@ public final class Main {
         if (report.isEmpty()) {
             return EXIT_USAGE;
         }
-        ConfigReport checked = report.get()
+        ConfigReport checkedReport = report.get()
                 .withCertificates(Clock.systemUTC())
                 .withFileChecks()
-                .withPreflight(preflight(report.get()));
-        checked.print(out);
-        checked.errors().forEach(error -> err.println("etcd-agent: " + error));
-        return checked.isValid() ? 0 : EXIT_USAGE;
+                .withPreflight(runPreflight(report.get()));
+        checkedReport.print(out);
+        checkedReport.errors().forEach(error -> err.println("etcd-agent: " + error));
+        return checkedReport.isValid() ? 0 : EXIT_USAGE;
     }
 
     /**
-     * Only {@link #EXIT_HARMFUL_START} blocks the rescue timer, which must still start etcd after any other failure.
+     * Runs the preflight check for the rescue timer. Only {@link #EXIT_HARMFUL_START} blocks the timer, which must
+     * still start etcd after any other failure.
      */
     private int checkStart() {
         Optional<ConfigReport> report = loadServiceConfig();
@@ -167,35 +168,36 @@ public final class Main {
         }
         OperationStore store = OperationStore.of(
                 new AtomicFile(report.get().config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
-        List<PreflightFinding> harmful = store.withoutExpectedFindings(preflight(report.get())).findings().stream()
-                .filter(finding -> finding.severity() == PreflightFinding.Severity.HARMFUL)
-                .toList();
-        harmful.forEach(
+        List<PreflightFinding> harmfulFindings =
+                store.withoutExpectedFindings(runPreflight(report.get())).findings().stream()
+                        .filter(finding -> finding.severity() == PreflightFinding.Severity.HARMFUL)
+                        .toList();
+        harmfulFindings.forEach(
                 finding -> out.println("etcd must not be started. " + finding.message() + " " + finding.remedy()));
-        return harmful.isEmpty() ? 0 : EXIT_HARMFUL_START;
+        return harmfulFindings.isEmpty() ? 0 : EXIT_HARMFUL_START;
     }
 
     /** Runs the preflight check against the last saved cluster view, because the agent may not be running. */
-    private PreflightReport preflight(ConfigReport report) {
-        if (report.config().isEmpty() || report.discovered().member().isEmpty()) {
+    private PreflightReport runPreflight(ConfigReport report) {
+        if (report.config().isEmpty() || report.discoveryResult().member().isEmpty()) {
             return PreflightReport.PASSED;
         }
         AgentConfig config = report.config().get();
-        return platform.preflight(config, List.of())
+        return platform.createPreflight(config, List.of())
                 .check(MemberCache.loadView(config.stateDirectory(), platform.time()));
     }
 
-    private int dataPaths() {
+    private int printDataPaths() {
         Optional<ConfigReport> report = loadServiceConfig();
         if (report.isEmpty()) {
             return EXIT_USAGE;
         }
-        Optional<LocalMember> member = report.get().discovered().member();
+        Optional<LocalMember> member = report.get().discoveryResult().member();
         if (member.isEmpty()) {
             return fail(EXIT_FAILURE, "cannot determine etcd's data directory; see: etcd-agent --check-config");
         }
         try {
-            String user = report.get().discovered().unitUser().orElse("root");
+            String user = report.get().discoveryResult().unitUser().orElse("root");
             new DataDirectory(
                             member.get().settings().dataDirectory().value(),
                             member.get().walDirectory())
@@ -220,7 +222,7 @@ public final class Main {
         Path file = platform.defaultsFile();
         try {
             Map<String, String> serviceEnvironment = Files.exists(file) ? EnvironmentFile.read(file) : Map.of();
-            return Optional.of(report(SettingValues.of(Map.of())
+            return Optional.of(loadConfig(SettingValues.of(Map.of())
                     .overriddenBy(serviceEnvironment, file.toString())
                     .overriddenBy(environment, "environment")));
         } catch (IOException e) {
@@ -229,7 +231,7 @@ public final class Main {
         }
     }
 
-    private ConfigReport report(SettingValues values) {
+    private ConfigReport loadConfig(SettingValues values) {
         return ConfigReport.of(values, platform::discover);
     }
 
@@ -237,7 +239,7 @@ public final class Main {
         boolean logsToJournal = environment.containsKey("JOURNAL_STREAM");
         // <3> is the journal's error priority (sd-daemon(3)). Lines without a prefix are logged as info.
         String errorPrefix = (logsToJournal ? "<3>" : "") + "etcd-agent: ";
-        ConfigReport report = report(SettingValues.of(environment));
+        ConfigReport report = loadConfig(SettingValues.of(environment));
         if (report.config().isEmpty()) {
             boolean invalidSettings = !report.errors().isEmpty();
             List<String> messages = invalidSettings
@@ -248,7 +250,7 @@ public final class Main {
         }
         AgentConfig config = report.config().get();
         JournalLogFormatter.install(logsToJournal, config.logLevel());
-        // An agent that has lost a thread would only appear to work. Exit, so that systemd restarts it.
+        // The agent cannot work correctly after a thread has died. Exit, so that systemd restarts it.
         Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
             log.error("Uncaught exception in thread {}", thread.getName(), e);
             Runtime.getRuntime().halt(EXIT_FAILURE);
@@ -280,27 +282,28 @@ public final class Main {
      * startup. On a signal, the shutdown hook ends the process instead.
      */
     private void awaitRestartCondition(ConfigReport report, Agent agent) throws InterruptedException {
-        Optional<SandboxMounts> dataDirectory = report.discovered()
+        Optional<SandboxMounts> dataMounts = report.discoveryResult()
                 .member()
                 .filter(member -> environment.containsKey("NOTIFY_SOCKET"))
                 .map(member ->
                         SandboxMounts.capture(member.settings().dataDirectory().value()));
         CountDownLatch neverReleased = new CountDownLatch(1);
         boolean provisional = report.isProvisional();
-        while (provisional || dataDirectory.isPresent()) {
+        while (provisional || dataMounts.isPresent()) {
             if (provisional) {
-                ConfigReport latest = report(SettingValues.of(environment));
-                provisional = latest.config().isEmpty() || !latest.discovered().running();
-                if (!provisional && report.isOutdatedBy(latest.config().orElseThrow())) {
+                ConfigReport latestReport = loadConfig(SettingValues.of(environment));
+                provisional = latestReport.config().isEmpty()
+                        || !latestReport.discoveryResult().running();
+                if (!provisional && report.isOutdatedBy(latestReport.config().orElseThrow())) {
                     log.warn(
                             "etcd is now running at {} with different connection settings than assumed at startup ({})."
                                     + " Exiting so that systemd restarts the agent.",
-                            latest.config().orElseThrow().endpoint(),
+                            latestReport.config().orElseThrow().endpoint(),
                             report.config().orElseThrow().endpoint());
                     return;
                 }
             }
-            boolean replaced = dataDirectory.isPresent() && dataDirectory.get().wasReplaced();
+            boolean replaced = dataMounts.isPresent() && dataMounts.get().wasReplaced();
             if (replaced && !agent.isOperationRunning()) {
                 log.warn("etcd's data directory was replaced, and the new one is not writable in the agent's sandbox."
                         + " Exiting so that systemd restarts the agent.");

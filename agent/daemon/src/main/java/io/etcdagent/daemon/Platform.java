@@ -58,7 +58,7 @@ class Platform {
      *
      * @param sandboxedPaths the directories that the sandbox may hide from this process
      */
-    Preflight preflight(AgentConfig config, List<Path> sandboxedPaths) {
+    Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
         return new HostPreflight(
                 () -> discovery().readNextStart(config.unit()),
                 JoinSettings.FILE,
@@ -68,7 +68,7 @@ class Platform {
                 time());
     }
 
-    EtcdUnit unit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
+    EtcdUnit createUnit(AgentConfig config, StateDirectory stateDirectory) throws IOException, UnitException {
         return new SystemdUnit(
                 config.unit(),
                 RESCUE_TIMER,
@@ -85,12 +85,12 @@ class Platform {
     void initializeUnit(EtcdUnit unit, OperationStore operationStore, UnitHistory history) throws UnitException {}
 
     /** Creates the hooks that run while etcd is stopped. */
-    Hooks hooks(AgentConfig config, StateDirectory state) throws UnitException {
+    Hooks createHooks(AgentConfig config, StateDirectory stateDirectory) throws UnitException {
         return new SystemdHooks(HookType.RESTART, config.unit());
     }
 
     /** Creates the hooks that run after each backup. */
-    BackupHooks backupHooks(AgentConfig config, StateDirectory state, Time time) throws UnitException {
+    BackupHooks createBackupHooks(AgentConfig config, StateDirectory stateDirectory, Time time) throws UnitException {
         return new BackupHooks(HookType.BACKUP.directory(), new SystemdHooks(HookType.BACKUP, config.unit()), time);
     }
 
@@ -101,8 +101,8 @@ class Platform {
                 .toList();
     }
 
-    OperationStore operationStore(StateDirectory state) {
-        return OperationStore.of(state.file(OperationStore.FILE_NAME));
+    OperationStore createOperationStore(StateDirectory stateDirectory) {
+        return OperationStore.of(stateDirectory.file(OperationStore.FILE_NAME));
     }
 
     /** Returns the sd_notify(3) settings that systemd passed to this process. */

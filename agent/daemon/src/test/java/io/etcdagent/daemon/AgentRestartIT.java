@@ -85,9 +85,9 @@ final class AgentRestartIT {
                 result::toString);
         double initialRefusals = refusalCount(agent);
         for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT)) {
-            assertRefusalNames(peer, () -> agent.submit(kind));
+            assertRefusedBecauseOfPeer(peer, () -> agent.submit(kind));
         }
-        assertRefusalNames(
+        assertRefusedBecauseOfPeer(
                 peer,
                 () -> agent.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test")));
         assertEquals(initialRefusals + 4, refusalCount(agent));
@@ -103,7 +103,7 @@ final class AgentRestartIT {
         return agent.metrics().value("etcd_agent_gate_refusals_total", "gate", "others-healthy");
     }
 
-    private static void assertRefusalNames(TestAgent peer, Executable request) {
+    private static void assertRefusedBecauseOfPeer(TestAgent peer, Executable request) {
         AgentProblemException refusal = assertThrows(AgentProblemException.class, request);
         assertTrue(
                 refusal.gates().stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY)),

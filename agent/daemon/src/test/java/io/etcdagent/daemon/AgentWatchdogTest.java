@@ -35,7 +35,7 @@ class AgentWatchdogTest {
     @TempDir
     Path directory;
 
-    private final CountDownLatch released = new CountDownLatch(1);
+    private final CountDownLatch unblockLatch = new CountDownLatch(1);
     private final AtomicInteger blockedCalls = new AtomicInteger();
     private volatile boolean blockUnitState;
     private FakeNotifySocket notifySocket;
@@ -51,7 +51,7 @@ class AgentWatchdogTest {
     @AfterEach
     void tearDown() {
         blockUnitState = false;
-        released.countDown();
+        unblockLatch.countDown();
         agent.close();
         notifySocket.close();
     }
@@ -77,7 +77,7 @@ class AgentWatchdogTest {
         });
 
         // By now, any other loop that made no progress would also count as stalled.
-        released.countDown();
+        unblockLatch.countDown();
         notifySocket.awaitNext(KEEP_ALIVE);
     }
 
@@ -100,7 +100,7 @@ class AgentWatchdogTest {
     private void block() {
         blockedCalls.incrementAndGet();
         try {
-            released.await();
+            unblockLatch.await();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
@@ -109,7 +109,7 @@ class AgentWatchdogTest {
     private final class BlockingPlatform extends Platform {
 
         @Override
-        EtcdUnit unit(AgentConfig config, StateDirectory state) {
+        EtcdUnit createUnit(AgentConfig config, StateDirectory state) {
             return new FakeUnit(() -> {
                 if (blockUnitState) {
                     block();

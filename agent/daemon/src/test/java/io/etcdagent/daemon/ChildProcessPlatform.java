@@ -65,7 +65,7 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    Preflight preflight(AgentConfig config, List<Path> sandboxedPaths) {
+    Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
         return new HostPreflight(
                 () -> ChildProcessDiscovery.nextStart(binary, environmentFile, stateDirectory),
                 ChildProcessUnit.joinFile(stateDirectory),
@@ -76,7 +76,7 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    EtcdUnit unit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
+    EtcdUnit createUnit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
         return new ChildProcessUnit(
                 binary, EnvironmentFile.read(environmentFile), state.path(), directory.resolve("etcd.log"));
     }
@@ -116,12 +116,12 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    Hooks hooks(AgentConfig config, StateDirectory state) throws UnitException {
+    Hooks createHooks(AgentConfig config, StateDirectory state) throws UnitException {
         return new ChildProcessHooks(directory.resolve("hooks.d"), state.path());
     }
 
     @Override
-    BackupHooks backupHooks(AgentConfig config, StateDirectory state, Time time) throws UnitException {
+    BackupHooks createBackupHooks(AgentConfig config, StateDirectory state, Time time) throws UnitException {
         Path hookDirectory = directory.resolve("backup.d");
         // A separate state directory keeps backup hooks and restart hooks from interfering with each other.
         return new BackupHooks(

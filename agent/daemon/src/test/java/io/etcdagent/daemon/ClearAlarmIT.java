@@ -99,7 +99,7 @@ final class ClearAlarmIT {
         return connections.get(agents.get(0).endpoint());
     }
 
-    private void raise(Alarm alarm) {
+    private void raiseAlarm(Alarm alarm) {
         try (RawStubs member = new RawStubs(agents.get(0).endpoint())) {
             member.raise(alarm);
         }
@@ -230,9 +230,9 @@ final class ClearAlarmIT {
         TestAgent coordinator = agents.get(1);
         assertRefusedBy(GateId.NO_SPACE_ALARM, clear(coordinator));
 
-        raise(newAlarm(agents.get(0), "NOSPACE"));
+        raiseAlarm(newAlarm(agents.get(0), "NOSPACE"));
         Alarm corruptAlarm = newAlarm(agents.get(2), "CORRUPT");
-        raise(corruptAlarm);
+        raiseAlarm(corruptAlarm);
         assertRefusedBy(GateId.NO_OTHER_ALARM, clear(coordinator));
         assertTrue(member().alarms(TIMEOUT).contains(corruptAlarm));
         member().disarm(corruptAlarm, TIMEOUT);
@@ -240,7 +240,7 @@ final class ClearAlarmIT {
         member().disarm(newAlarm(agents.get(0), "NOSPACE"), TIMEOUT);
         LeaseId lease = member().grantLease(Duration.ofMinutes(10), TIMEOUT);
         member().commit(Transaction.begin().put(keys.restartLockKey(lease), "an operator", lease), TIMEOUT);
-        raise(newAlarm(agents.get(0), "NOSPACE"));
+        raiseAlarm(newAlarm(agents.get(0), "NOSPACE"));
         assertRefusedBy(GateId.LOCK_FREE, clear(coordinator));
         member().revokeLease(lease, TIMEOUT);
         member().disarm(newAlarm(agents.get(0), "NOSPACE"), TIMEOUT);
@@ -248,7 +248,7 @@ final class ClearAlarmIT {
 
     @Test
     void clear_unresponsiveMember_isRefused() throws Exception {
-        raise(newAlarm(agents.get(0), "NOSPACE"));
+        raiseAlarm(newAlarm(agents.get(0), "NOSPACE"));
         TestAgent follower = agents.followers().get(0);
         TestAgent coordinator = agents.followers().get(1);
         String pid = Long.toString(follower.etcd().orElseThrow().pid());

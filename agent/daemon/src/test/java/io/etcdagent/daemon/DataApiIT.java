@@ -96,18 +96,18 @@ final class DataApiIT {
     void keysAndWatch_compactedRevision_reportOldestRevision(TestAgents agents) throws Exception {
         try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
             TestAgent agent = agents.get(0);
-            writer.put("/compacted", "1").flush();
-            long oldestRevision = writer.put("/compacted", "2").flush();
-            writer.put("/compacted", "3").flush();
+            writer.put("/history", "1").flush();
+            long oldestRevision = writer.put("/history", "2").flush();
+            writer.put("/history", "3").flush();
             writer.compact(oldestRevision);
 
             String listError = expectProblem(() -> KeyListing.fetch(
-                            agent, KeyListing.prefixQuery("/compacted").revision(oldestRevision - 1)))
+                            agent, KeyListing.prefixQuery("/history").revision(oldestRevision - 1)))
                     .detail();
             assertTrue(listError.contains("with revision " + oldestRevision + " or later"), listError);
             String watchError = expectProblem(() -> {
                         try (DataStream watch = agent.client()
-                                .watch(KeyListing.prefixQuery("/compacted").revision(oldestRevision - 1), TIMEOUT)) {
+                                .watch(KeyListing.prefixQuery("/history").revision(oldestRevision - 1), TIMEOUT)) {
                             watch.next();
                         }
                     })

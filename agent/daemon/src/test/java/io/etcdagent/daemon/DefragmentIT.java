@@ -2,10 +2,11 @@ package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.testing.Fragmentation;
+import io.etcdagent.daemon.testing.DatabaseFragmenter;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.OperationEvent;
@@ -48,7 +49,7 @@ final class DefragmentIT {
         TestAgent leader = agents.leader();
         TestAgent follower = agents.followers().get(0);
         EtcdConnection etcd = connections.get(leader.endpoint());
-        new Fragmentation(etcd).create();
+        new DatabaseFragmenter(etcd).fragment();
         long followerSize = dbSize(follower);
         try (OutageObserver observer = OutageObserver.forAgents(agents.all());
                 Workload writers = Workload.start(

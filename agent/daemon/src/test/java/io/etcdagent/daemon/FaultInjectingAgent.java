@@ -70,13 +70,13 @@ public final class FaultInjectingAgent {
         }
 
         @Override
-        EtcdUnit unit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
-            return new FaultInjectingUnit(super.unit(config, state), points);
+        EtcdUnit createUnit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
+            return new FaultInjectingUnit(super.createUnit(config, state), points);
         }
 
         @Override
-        OperationStore operationStore(StateDirectory state) {
-            return new FaultInjectingStore(super.operationStore(state), points);
+        OperationStore createOperationStore(StateDirectory state) {
+            return new FaultInjectingStore(super.createOperationStore(state), points);
         }
 
         @Override
@@ -105,10 +105,10 @@ public final class FaultInjectingAgent {
         }
 
         @Override
-        public void write(OperationCheckpoint entry) throws OperationStoreException {
-            points.reach(entry.phase().wireName() + ".before");
-            delegate.write(entry);
-            points.reach(entry.phase().wireName() + ".after");
+        public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
+            points.reach(checkpoint.phase().wireName() + ".before");
+            delegate.write(checkpoint);
+            points.reach(checkpoint.phase().wireName() + ".after");
         }
     }
 

@@ -72,16 +72,16 @@ final class RebuildIT {
         loseDisk(second);
         loseDisk(third);
 
-        OperationView wrongNameResult = first.awaitResult(first.submit(rebuild("another cluster")));
+        OperationView wrongNameResult = first.awaitResult(first.submit(rebuildRequest("another cluster")));
         assertEquals(OperationState.REFUSED, wrongNameResult.state(), wrongNameResult.message());
-        assertRefusedBy(rebuild(clusterName()).withOverrides(List.of()), GateId.MEMBERS_LOST);
-        assertSucceeded(first.awaitResult(submitWithRetry(first, rebuild(clusterName()))));
+        assertRefusedBy(rebuildRequest(clusterName()).withOverrides(List.of()), GateId.MEMBERS_LOST);
+        assertSucceeded(first.awaitResult(submitWithRetry(first, rebuildRequest(clusterName()))));
         assertEquals("a value", readValue(first));
         assertEquals(1, memberCount());
         second.restoreEtcdBinary();
         assertDryRunKeepsClusterId(second);
 
-        assertSucceeded(second.awaitResult(submitWithRetry(second, recover(false))));
+        assertSucceeded(second.awaitResult(submitWithRetry(second, recoverRequest(false))));
         assertEquals("a value", readValue(second));
         assertEquals(2, memberCount());
     }
@@ -94,13 +94,14 @@ final class RebuildIT {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("start.before");
-        String firstOperationId = first.submit(rebuild(clusterName()));
+        String firstOperationId = first.submit(rebuildRequest(clusterName()));
         points.awaitReached();
         second.restoreEtcdBinary();
 
         assertSucceeded(second.awaitResult(submitWithRetry(
                 second,
-                withOverrides(rebuild(clusterName()), GateId.MEMBERS_LOST, GateId.WAL_APPLIED, GateId.LATEST_DATA))));
+                withOverrides(
+                        rebuildRequest(clusterName()), GateId.MEMBERS_LOST, GateId.WAL_APPLIED, GateId.LATEST_DATA))));
         points.disarm();
         OperationView result = first.awaitResult(firstOperationId);
 
@@ -112,7 +113,8 @@ final class RebuildIT {
                     TIMEOUT,
                     () -> {
                         // A request triggers the search for other clusters, which otherwise runs once a minute.
-                        agent.awaitResult(agent.submit(rebuild(clusterName()).withDryRun(true)));
+                        agent.awaitResult(
+                                agent.submit(rebuildRequest(clusterName()).withDryRun(true)));
                         return agent.client().health().checks();
                     },
                     checks -> checks.stream()
@@ -130,7 +132,7 @@ final class RebuildIT {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-aside.before");
-        first.submit(rebuild(clusterName()));
+        first.submit(rebuildRequest(clusterName()));
         points.awaitReached();
         first.kill();
         points.disarm();
@@ -142,7 +144,7 @@ final class RebuildIT {
                 List.of("member")::equals);
 
         points.arm("move-aside.after");
-        submitWithRetry(first, withOverrides(rebuild(clusterName()), GateId.MEMBERS_LOST, GateId.WAL_APPLIED));
+        submitWithRetry(first, withOverrides(rebuildRequest(clusterName()), GateId.MEMBERS_LOST, GateId.WAL_APPLIED));
         points.awaitReached();
         for (String point : List.of("start.before", "etcd-start.after", "cleanup.before")) {
             first.kill();
@@ -167,7 +169,7 @@ final class RebuildIT {
         first.destroyEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("add.after");
-        String recoveryId = submitWithRetry(first, recover(false).withOverrides(List.of("data-unusable")));
+        String recoveryId = submitWithRetry(first, recoverRequest(false).withOverrides(List.of("data-unusable")));
         points.awaitReached();
         second.breakEtcd();
         third.breakEtcd();
@@ -178,7 +180,8 @@ final class RebuildIT {
         Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recoveryId + ".db");
         assertSucceeded(first.awaitResult(submitWithRetry(
                 first,
-                withOverrides(rebuild(clusterName(), snapshot.toString()), GateId.MEMBERS_LOST, GateId.LATEST_DATA))));
+                withOverrides(
+                        rebuildRequest(clusterName(), snapshot.toString()), GateId.MEMBERS_LOST, GateId.LATEST_DATA))));
 
         assertEquals("a value", readValue(first));
         assertEquals(1, memberCount());
@@ -191,7 +194,7 @@ final class RebuildIT {
         second.breakEtcd();
         third.breakEtcd();
         OperationRequest request =
-                withOverrides(rebuild(clusterName(), backup), GateId.MEMBERS_LOST, GateId.LATEST_DATA);
+                withOverrides(rebuildRequest(clusterName(), backup), GateId.MEMBERS_LOST, GateId.LATEST_DATA);
         assertSucceeded(first.awaitResult(submitWithRetry(first, request)));
         Etcdctl etcd = new Etcdctl(first.endpoint());
         write(first, 20);
@@ -229,7 +232,7 @@ final class RebuildIT {
     @Test
     @Tag("long")
     void rebuild_fromBackup_memberWithNewerDataCanJoin() throws Exception {
-        OperationRequest request = rebuild(clusterName(), backUp());
+        OperationRequest request = rebuildRequest(clusterName(), backUp());
         write(first, 3);
         awaitHighWaterMark();
         assertRefusedBy(request, GateId.NO_QUORUM, GateId.LATEST_DATA);
@@ -243,12 +246,13 @@ final class RebuildIT {
         String learner = new Etcdctl(first.endpoint()).addLearner("other", "http://127.0.0.1:1", TIMEOUT);
         assertEquals(
                 OperationState.REFUSED,
-                second.awaitResult(submitWithRetry(second, recover(false))).state());
+                second.awaitResult(submitWithRetry(second, recoverRequest(false)))
+                        .state());
         assertEquals(oldCluster, second.client().health().cluster().id());
         assertTrue(listFiles(second.stateDirectory()).stream().noneMatch(name -> name.contains(oldCluster)));
         new Etcdctl(first.endpoint()).removeMember(learner, TIMEOUT);
 
-        OperationView joinResult = second.awaitResult(submitWithRetry(second, recover(false)));
+        OperationView joinResult = second.awaitResult(submitWithRetry(second, recoverRequest(false)));
         assertSucceeded(joinResult);
         assertTrue(joinResult.message().contains("is newer than the source of the rebuild"), joinResult.message());
         assertEquals(2, memberCount());
@@ -264,7 +268,8 @@ final class RebuildIT {
                     "sh", "-c", "kill -STOP " + agent.etcd().orElseThrow().pid()));
         }
         assertRefusedBy(
-                withOverrides(rebuild(clusterName()), GateId.LATEST_DATA, GateId.MEMBERS_LOST), GateId.NO_QUORUM);
+                withOverrides(rebuildRequest(clusterName()), GateId.LATEST_DATA, GateId.MEMBERS_LOST),
+                GateId.NO_QUORUM);
 
         second.breakEtcd();
         third.breakEtcd();
@@ -272,7 +277,8 @@ final class RebuildIT {
         bytes[bytes.length - 1] ^= 1;
         Files.write(backup, bytes);
         assertRefusedBy(
-                withOverrides(rebuild(clusterName(), backup.toString()), GateId.LATEST_DATA), GateId.INTACT_DATA);
+                withOverrides(rebuildRequest(clusterName(), backup.toString()), GateId.LATEST_DATA),
+                GateId.INTACT_DATA);
 
         assertEquals(pid, first.etcd().orElseThrow().pid());
     }
@@ -288,12 +294,12 @@ final class RebuildIT {
         awaitHighWaterMark(second);
         second.breakEtcd();
         third.breakEtcd();
-        assertRefusedBy(withOverrides(rebuild(clusterName()), GateId.WAL_APPLIED), GateId.LATEST_DATA);
+        assertRefusedBy(withOverrides(rebuildRequest(clusterName()), GateId.WAL_APPLIED), GateId.LATEST_DATA);
 
         // Simulates a power failure that loses the last bbolt commits.
         Files.copy(backup, databaseFile, StandardCopyOption.REPLACE_EXISTING);
         FileTree initialFiles = FileTree.of(first.dataDirectory());
-        assertRefusedBy(withOverrides(rebuild(clusterName()), GateId.LATEST_DATA), GateId.WAL_APPLIED);
+        assertRefusedBy(withOverrides(rebuildRequest(clusterName()), GateId.LATEST_DATA), GateId.WAL_APPLIED);
 
         assertEquals(initialFiles, FileTree.of(first.dataDirectory()));
     }
@@ -307,7 +313,7 @@ final class RebuildIT {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-aside.after");
-        String operationId = first.submit(withOverrides(rebuild(clusterName()), GateId.LATEST_DATA));
+        String operationId = first.submit(withOverrides(rebuildRequest(clusterName()), GateId.LATEST_DATA));
         points.awaitReached();
         first.kill();
         points.disarm();
@@ -414,11 +420,11 @@ final class RebuildIT {
         Files.move(agent.dataDirectory(), agent.dataDirectory().resolveSibling("lost"));
     }
 
-    private static OperationRequest rebuild(String cluster) {
-        return rebuild(cluster, null);
+    private static OperationRequest rebuildRequest(String cluster) {
+        return rebuildRequest(cluster, null);
     }
 
-    private static OperationRequest rebuild(String cluster, @Nullable String backup) {
+    private static OperationRequest rebuildRequest(String cluster, @Nullable String backup) {
         return OperationRequest.of(OperationKind.REBUILD)
                 .withReason("a test")
                 .withOverrides(List.of("members-lost"))
@@ -441,7 +447,7 @@ final class RebuildIT {
                 operationId -> !operationId.isEmpty());
     }
 
-    private static OperationRequest recover(boolean dryRun) {
+    private static OperationRequest recoverRequest(boolean dryRun) {
         return OperationRequest.of(OperationKind.RECOVER)
                 .withReason("a test")
                 .withSettleSeconds(0.2)
@@ -451,7 +457,7 @@ final class RebuildIT {
     private static void assertDryRunKeepsClusterId(TestAgent agent) throws AgentException {
         String cluster = agent.client().health().cluster().id();
 
-        OperationView result = agent.awaitResult(submitWithRetry(agent, recover(true)));
+        OperationView result = agent.awaitResult(submitWithRetry(agent, recoverRequest(true)));
 
         assertSucceeded(result);
         assertFalse(result.gates().isEmpty(), "the gates are checked in the rebuilt cluster");

@@ -3,6 +3,7 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SharedClusterExtension;
@@ -55,7 +56,7 @@ final class RecoverIT {
     /** Replaces a member whose data is intact. */
     private static final OperationRequest FORCED_RECOVER = RECOVER.withOverrides(List.of("data-unusable"));
 
-    private static final AgentProgram FAULT_INJECTING = FaultInjectingAgent.PROGRAM;
+    private static final AgentProgram FAULT_INJECTING_AGENT = FaultInjectingAgent.PROGRAM;
 
     private static final String MARKER_VALUE = "marker value to corrupt";
 
@@ -136,7 +137,7 @@ final class RecoverIT {
     }
 
     /**
-     * The agent is killed just before the member is removed, and again before the data is moved. The join settings must
+     * The agent is killed at the start of the remove phase, and again before the data is moved. The join settings must
      * exist by then, or an etcd without data would bootstrap a new cluster.
      */
     @Test
@@ -144,7 +145,7 @@ final class RecoverIT {
         String oldMemberId = memberId();
         int movedCount = movedDataDirectories().size();
         points.arm("remove.after");
-        restartAs(FAULT_INJECTING);
+        restartAs(FAULT_INJECTING_AGENT);
         removeMember(oldMemberId);
         Await.until("etcd has exited", TIMEOUT, () -> target.etcd().isEmpty());
         submitWithRetry(RECOVER);
@@ -153,7 +154,7 @@ final class RecoverIT {
         agents.revokeLocks();
 
         points.arm("move-aside.after");
-        target.start(FAULT_INJECTING);
+        target.start(FAULT_INJECTING_AGENT);
         points.awaitReached();
         assertTrue(Files.exists(target.dataDirectory().resolve("member")));
         assertTrue(Files.size(target.stateDirectory().resolve("etcd.join")) > 0, "the join settings are missing");
@@ -205,14 +206,14 @@ final class RecoverIT {
     @Test
     @Tag("long")
     void recover_agentKilledBeforeRemoval_changesNothing() throws Exception {
-        restartAs(FAULT_INJECTING);
+        restartAs(FAULT_INJECTING_AGENT);
         breakEtcd();
         List<String> members = members();
         Set<String> data = FileTree.of(target.dataDirectory()).names();
         int movedCount = movedDataDirectories().size();
         for (String point : List.of("snapshot.after", "record.after", "remove.before")) {
             recoverAndKillAt(point);
-            target.start(FAULT_INJECTING);
+            target.start(FAULT_INJECTING_AGENT);
             target.awaitResponding();
             Await.until(
                     "the record is removed after " + point,
@@ -255,7 +256,7 @@ final class RecoverIT {
     void recover_agentKilledAfterRemoval_resumesInEachPhase() throws Exception {
         String oldMemberId = memberId();
         int movedCount = movedDataDirectories().size();
-        restartAs(FAULT_INJECTING);
+        restartAs(FAULT_INJECTING_AGENT);
         breakEtcd();
         recoverAndKillAt("remove.after");
         target.restoreEtcdBinary();
@@ -273,7 +274,7 @@ final class RecoverIT {
                 "compare.after",
                 "cleanup.after")) {
             points.arm(point);
-            target.start(FAULT_INJECTING);
+            target.start(FAULT_INJECTING_AGENT);
             points.awaitReached();
             if (point.equals("verify.after")) {
                 removedId = memberId();

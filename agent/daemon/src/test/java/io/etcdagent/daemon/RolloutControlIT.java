@@ -77,7 +77,7 @@ final class RolloutControlIT {
         RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         points.awaitReached();
         try (LogCapture log = LogCapture.of("io.etcdagent.daemon.rollout.RolloutWorker")) {
-            second.client().pauseRollout(change("change freeze"));
+            second.client().pauseRollout(changeRequest("change freeze"));
             Await.until(
                     "the operation is canceled",
                     TIMEOUT,
@@ -103,7 +103,7 @@ final class RolloutControlIT {
         assertTrue(isPausedByOperator(rollout.fetch()));
         assertEquals(List.of(), observer.outages());
 
-        last.client().resumeRollout(change("freeze lifted"));
+        last.client().resumeRollout(changeRequest("freeze lifted"));
         rollout.await(RolloutState.SUCCEEDED);
         assertEquals(List.of(first.name()), observer.stoppedMembers());
     }
@@ -129,16 +129,16 @@ final class RolloutControlIT {
                 RolloutRequest.of(RolloutKind.RESTART).withReason("a test").withSettleSeconds(0.2);
 
         assertRefused(() -> second.startRollout(secondRequest), "is running");
-        last.client().pauseRollout(change(null));
+        last.client().pauseRollout(changeRequest(null));
         assertRefused(() -> second.startRollout(secondRequest), "etcd-agentctl rollout abort");
         points.disarm();
         rollout.await("the stopped member is back", first, view -> view.state() == RolloutMemberState.SUCCEEDED);
         assertEquals(RolloutState.PAUSED, rollout.fetch().state());
-        RolloutView aborted = second.client().abortRollout(change("postponed"));
+        RolloutView aborted = second.client().abortRollout(changeRequest("postponed"));
 
         assertEquals(RolloutState.ABORTED, aborted.state());
         assertTrue(aborted.message().contains("postponed"), aborted.message());
-        assertRefused(() -> first.client().resumeRollout(change(null)), "has already ended (aborted)");
+        assertRefused(() -> first.client().resumeRollout(changeRequest(null)), "has already ended (aborted)");
         assertEquals(List.of(first.name()), observer.stoppedMembers());
     }
 
@@ -163,7 +163,7 @@ final class RolloutControlIT {
         assertTrue(pause.reason().contains(failedMember.gates().get(0).name()), pause.reason());
 
         repair();
-        last.client().resumeRollout(change("repaired"));
+        last.client().resumeRollout(changeRequest("repaired"));
         RolloutView result = rollout.await(RolloutState.SUCCEEDED);
 
         assertEquals(List.of(), RolloutTracker.memberView(first, result).log());
@@ -191,7 +191,7 @@ final class RolloutControlIT {
         assertTrue(failedMember.message().contains("The agent was restarted and"), failedMember.message());
         assertTrue(failedMember.log().contains("error: no such flag: --nosuch"), failedMember.toString());
         repair();
-        last.client().resumeRollout(change("repaired"));
+        last.client().resumeRollout(changeRequest("repaired"));
         rollout.await(RolloutState.SUCCEEDED);
     }
 
@@ -206,12 +206,12 @@ final class RolloutControlIT {
         return Commands.writeScript(directory.resolve("broken-etcd"), "echo 'error: no such flag: --nosuch'; exit 1");
     }
 
-    private static RolloutChangeRequest change(@Nullable String reason) {
+    private static RolloutChangeRequest changeRequest(@Nullable String reason) {
         return new RolloutChangeRequest(null, reason);
     }
 
-    private static void assertRefused(Executable change, String expectedText) {
-        AgentProblemException problem = assertThrows(AgentProblemException.class, change);
+    private static void assertRefused(Executable request, String expectedText) {
+        AgentProblemException problem = assertThrows(AgentProblemException.class, request);
         assertEquals(409, problem.problem().status());
         assertTrue(
                 problem.problem().detail().contains(expectedText),

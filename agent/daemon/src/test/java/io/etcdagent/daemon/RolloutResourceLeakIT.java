@@ -63,7 +63,7 @@ final class RolloutResourceLeakIT {
             try (Stream<Path> tasks = Files.list(Path.of("/proc", Long.toString(agent.pid()), "task"))) {
                 return new Footprint(
                         agent.name(),
-                        tasks.map(Footprint::name)
+                        tasks.map(Footprint::threadName)
                                 .filter(name -> !TRANSIENT_THREADS.matcher(name).lookingAt())
                                 .sorted()
                                 .toList(),
@@ -71,7 +71,7 @@ final class RolloutResourceLeakIT {
             }
         }
 
-        private static String name(Path task) {
+        private static String threadName(Path task) {
             try {
                 return Files.readString(task.resolve("comm")).strip();
             } catch (IOException e) {

@@ -54,10 +54,11 @@ class TlsDiscoveryIT {
         Path pki = Files.createDirectories(directory.resolve("ssl"));
         stateDirectory = directory.resolve("state");
         authority = TestCertificates.create(directory.resolve("authority"));
-        IssuedCertificate issued = authority.issue("etcd1", List.of("IP:" + addresses.address(1), "DNS:localhost"));
+        IssuedCertificate certificate =
+                authority.issue("etcd1", List.of("IP:" + addresses.address(1), "DNS:localhost"));
         Files.copy(authority.ca(), pki.resolve("ca.pem"));
-        Files.copy(issued.certificate(), pki.resolve("member-node1.pem"));
-        key = Files.copy(issued.key(), pki.resolve("member-node1-key.pem"));
+        Files.copy(certificate.certificate(), pki.resolve("member-node1.pem"));
+        key = Files.copy(certificate.key(), pki.resolve("member-node1-key.pem"));
         Files.createSymbolicLink(directory.resolve("etcd"), EtcdBinaries.etcd());
         environmentFile =
                 Files.writeString(directory.resolve("etcd.env"), """
@@ -131,13 +132,13 @@ class TlsDiscoveryIT {
                         "ETCD_AGENT_HEALTH_INTERVAL",
                         "1"));
         Process process = agent.redirectErrorStream(true)
-                .redirectOutput(ProcessBuilder.Redirect.appendTo(log().toFile()))
+                .redirectOutput(ProcessBuilder.Redirect.appendTo(logFile().toFile()))
                 .start();
         processes.add(process);
         return process;
     }
 
-    private Path log() {
+    private Path logFile() {
         return directory.resolve("agent.log");
     }
 
@@ -153,7 +154,7 @@ class TlsDiscoveryIT {
                 TIMEOUT,
                 this::health,
                 report -> report.node().verdict() == Verdict.HEALTHY);
-        assertFalse(Files.readString(log()).contains("TLS"), Files.readString(log()));
+        assertFalse(Files.readString(logFile()).contains("TLS"), Files.readString(logFile()));
         try (InputStream page =
                 URI.create("http://" + metricsAddress() + "/metrics").toURL().openStream()) {
             assertEquals(
@@ -180,7 +181,7 @@ class TlsDiscoveryIT {
 
         assertLogLine("etcd-agent: Cannot read the settings of .* from " + environmentFile
                 + ": permission denied for user .*");
-        assertEquals(1, Files.readAllLines(log()).size());
+        assertEquals(1, Files.readAllLines(logFile()).size());
     }
 
     @Test
@@ -199,12 +200,12 @@ class TlsDiscoveryIT {
         Await.until(
                 "the mismatch is logged",
                 TIMEOUT,
-                () -> Files.readString(log()),
+                () -> Files.readString(logFile()),
                 text -> text.contains("Cannot connect to etcd over TLS"));
     }
 
     private void assertLogLine(String pattern) throws IOException {
-        List<String> lines = Files.readAllLines(log());
+        List<String> lines = Files.readAllLines(logFile());
         assertTrue(lines.stream().anyMatch(line -> line.matches(pattern)), pattern + " in " + String.join("\n", lines));
     }
 }

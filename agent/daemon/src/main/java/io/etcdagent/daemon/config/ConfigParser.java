@@ -64,10 +64,10 @@ final class ConfigParser {
     }
 
     /** Returns the configuration, or empty if there are errors or the endpoint of the local member is unknown. */
-    Optional<AgentConfig> config() {
+    Optional<AgentConfig> parseConfig() {
         values.unknownVariables().forEach(name -> errors.add(name + " is not a valid setting; see: etcd-agent --help"));
         Optional<URI> endpoint =
-                optional(Setting.ENDPOINT, ConfigParser::clientUrl, "a URL such as https://10.0.0.1:2379");
+                parseOptional(Setting.ENDPOINT, ConfigParser::parseClientUrl, "a URL such as https://10.0.0.1:2379");
         AgentConfig config = new AgentConfig(
                 path(Setting.SOCKET),
                 path(Setting.STATE_DIR),
@@ -80,11 +80,11 @@ final class ConfigParser {
                 seconds(Setting.VERIFY_TIMEOUT),
                 seconds(Setting.HOOK_TIMEOUT),
                 backups(),
-                optional(
+                parseOptional(
                         Setting.METRICS_LISTEN,
-                        ConfigParser::loopback,
+                        ConfigParser::parseLoopbackAddress,
                         "a loopback address and port such as 127.0.0.1:2391 (use ETCD_AGENT_LISTEN for remote access)"),
-                parse(Setting.LOG_LEVEL, ConfigParser::level, "error, warn, info or debug", Level.INFO),
+                parse(Setting.LOG_LEVEL, ConfigParser::parseLevel, "error, warn, info or debug", Level.INFO),
                 listener(),
                 Check.thresholds(this::threshold),
                 values.member());
@@ -135,15 +135,17 @@ final class ConfigParser {
 
     private Optional<TlsListener.Settings> listener() {
         // Parse all values first, so that errors are reported even if the listener is disabled.
-        Optional<InetSocketAddress> address = optional(
+        Optional<InetSocketAddress> address = parseOptional(
                 Setting.LISTEN,
-                ConfigParser::listenAddress,
+                ConfigParser::parseListenAddress,
                 "an IP address and port such as 10.0.0.1:2390, 0.0.0.0:2390 or [::]:2390");
         Optional<Path> certificate = optionalPath(Setting.LISTEN_CERT);
         Optional<Path> key = optionalPath(Setting.LISTEN_KEY);
         Optional<Path> ca = optionalPath(Setting.LISTEN_CACERT);
         CertificateRoles roles = new CertificateRoles(
-                names(Setting.REMOTE_OBSERVE), names(Setting.REMOTE_INSPECT), names(Setting.REMOTE_OPERATE));
+                certificateNames(Setting.REMOTE_OBSERVE),
+                certificateNames(Setting.REMOTE_INSPECT),
+                certificateNames(Setting.REMOTE_OPERATE));
         if (address.isPresent() && (certificate.isEmpty() || key.isEmpty() || ca.isEmpty())) {
             errors.add(Setting.LISTEN.variable() + " requires " + Setting.LISTEN_CERT.variable() + ", "
                     + Setting.LISTEN_KEY.variable() + " and " + Setting.LISTEN_CACERT.variable());
@@ -155,7 +157,7 @@ final class ConfigParser {
                 roles));
     }
 
-    private List<CertificateRoles.Name> names(Setting setting) {
+    private List<CertificateRoles.Name> certificateNames(Setting setting) {
         return parse(setting, CertificateRoles.Name::parseList, CERTIFICATE_NAMES_FORMAT, List.of());
     }
 
@@ -169,22 +171,22 @@ final class ConfigParser {
 
     private Backups.BackupConfig backups() {
         return new Backups.BackupConfig(
-                optional(Setting.BACKUP_INTERVAL, ConfigParser::duration, DURATION_FORMAT),
+                parseOptional(Setting.BACKUP_INTERVAL, ConfigParser::parseDuration, DURATION_FORMAT),
                 optionalPath(Setting.BACKUP_DIR).orElseGet(() -> Path.of(value(Setting.STATE_DIR), "backups")),
                 parse(
                         Setting.BACKUP_RETENTION,
-                        ConfigParser::retention,
+                        ConfigParser::parseRetention,
                         "a count and an age such as 4,2d",
                         new BackupFiles.Retention(1, Duration.ZERO)));
     }
 
-    private static BackupFiles.Retention retention(String text) {
+    private static BackupFiles.Retention parseRetention(String text) {
         String[] parts = text.split(",", -1);
         require(parts.length == 2 && parts[0].strip().matches("[1-9]\\d{0,3}"), text);
-        return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), duration(parts[1]));
+        return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), parseDuration(parts[1]));
     }
 
-    private static Duration duration(String text) {
+    private static Duration parseDuration(String text) {
         Matcher parts = DURATION.matcher(text.strip());
         require(parts.matches(), text);
         long amount = Long.parseLong(parts.group(1));
@@ -200,28 +202,28 @@ final class ConfigParser {
     }
 
     /** Records an error and returns {@code fallback} if the parser throws {@link IllegalArgumentException}. */
-    private <T> T parse(Setting setting, Function<String, T> parser, String expected, T fallback) {
+    private <T> T parse(Setting setting, Function<String, T> parser, String expectedFormat, T fallback) {
         String value = value(setting);
         try {
             return parser.apply(value);
         } catch (IllegalArgumentException e) {
-            errors.add(setting.variable() + " is not " + expected + ": " + value);
+            errors.add(setting.variable() + " is not " + expectedFormat + ": " + value);
             return fallback;
         }
     }
 
-    private <T> Optional<T> optional(Setting setting, Function<String, T> parser, String expected) {
+    private <T> Optional<T> parseOptional(Setting setting, Function<String, T> parser, String expectedFormat) {
         return value(setting).isEmpty()
                 ? Optional.empty()
-                : parse(setting, value -> Optional.of(parser.apply(value)), expected, Optional.empty());
+                : parse(setting, value -> Optional.of(parser.apply(value)), expectedFormat, Optional.empty());
     }
 
     private Optional<Path> optionalPath(Setting setting) {
-        return optional(setting, ConfigParser::absolutePath, "an absolute path");
+        return parseOptional(setting, ConfigParser::parseAbsolutePath, "an absolute path");
     }
 
     private Path path(Setting setting) {
-        return parse(setting, ConfigParser::absolutePath, "an absolute path", Path.of("/"));
+        return parse(setting, ConfigParser::parseAbsolutePath, "an absolute path", Path.of("/"));
     }
 
     private Duration seconds(Setting setting) {
@@ -236,17 +238,17 @@ final class ConfigParser {
                 Duration.ofSeconds(1));
     }
 
-    private static Path absolutePath(String text) {
+    private static Path parseAbsolutePath(String text) {
         Path path = Path.of(text);
         require(path.isAbsolute(), text);
         return path;
     }
 
-    private static URI clientUrl(String text) {
+    private static URI parseClientUrl(String text) {
         return EtcdSettings.parseUrl(text).orElseThrow(() -> new IllegalArgumentException(text));
     }
 
-    private static InetSocketAddress listenAddress(String text) {
+    private static InetSocketAddress parseListenAddress(String text) {
         Matcher parts = LISTEN_ADDRESS.matcher(text);
         require(parts.matches(), text);
         int port = Integer.parseInt(parts.group(3));
@@ -261,13 +263,13 @@ final class ConfigParser {
     }
 
     /** Accepts "localhost" without resolving it. */
-    private static InetSocketAddress loopback(String text) {
-        InetSocketAddress address = listenAddress(text.replaceFirst("^localhost:", "127.0.0.1:"));
+    private static InetSocketAddress parseLoopbackAddress(String text) {
+        InetSocketAddress address = parseListenAddress(text.replaceFirst("^localhost:", "127.0.0.1:"));
         require(address.getAddress().isLoopbackAddress(), text);
         return address;
     }
 
-    private static Level level(String name) {
+    private static Level parseLevel(String name) {
         return Optional.ofNullable(LEVELS.get(name)).orElseThrow(() -> new IllegalArgumentException(name));
     }
 

@@ -34,14 +34,14 @@ import java.util.stream.Stream;
  *
  * @param errors the invalid settings, which prevent the agent from starting
  * @param config empty if there are errors or the member's endpoint is unknown
- * @param discovered the configuration of etcd on this host
+ * @param discoveryResult the configuration of etcd on this host
  * @param problems the issues that an operator should fix
  */
 public record ConfigReport(
         SettingValues values,
         List<String> errors,
         Optional<AgentConfig> config,
-        EtcdDiscovery.DiscoveryResult discovered,
+        EtcdDiscovery.DiscoveryResult discoveryResult,
         List<ConfigProblem> problems) {
 
     /** Longer values do not widen the value column. */
@@ -53,15 +53,15 @@ public record ConfigReport(
      * @param discovery reads etcd's settings from the given unit; not called if the unit name is invalid
      */
     public static ConfigReport of(
-            SettingValues configured, Function<UnitName, EtcdDiscovery.DiscoveryResult> discovery) {
-        ConfigParser parser = new ConfigParser(configured);
+            SettingValues explicitValues, Function<UnitName, EtcdDiscovery.DiscoveryResult> discovery) {
+        ConfigParser parser = new ConfigParser(explicitValues);
         UnitName unit = parser.unit();
-        EtcdDiscovery.DiscoveryResult discovered =
+        EtcdDiscovery.DiscoveryResult discoveryResult =
                 parser.errors().isEmpty() ? discovery.apply(unit) : EtcdDiscovery.DiscoveryResult.unknown(List.of());
-        SettingValues values = configured.withMember(discovered.member());
+        SettingValues values = explicitValues.withMember(discoveryResult.member());
         parser = new ConfigParser(values);
-        Optional<AgentConfig> config = parser.config();
-        return new ConfigReport(values, parser.errors(), config, discovered, discovered.problems());
+        Optional<AgentConfig> config = parser.parseConfig();
+        return new ConfigReport(values, parser.errors(), config, discoveryResult, discoveryResult.problems());
     }
 
     /** Checks the certificates, and returns a copy with their problems added. */
@@ -78,7 +78,7 @@ public record ConfigReport(
                 values,
                 errors,
                 config,
-                discovered,
+                discoveryResult,
                 allProblems.stream().distinct().toList());
     }
 
@@ -90,7 +90,7 @@ public record ConfigReport(
                 values,
                 errors,
                 config,
-                discovered,
+                discoveryResult,
                 Stream.concat(problems.stream(), findings).toList());
     }
 
@@ -141,7 +141,7 @@ public record ConfigReport(
      * Returns whether discovery must be repeated once etcd is running, as when the agent starts before etcd at boot.
      */
     public boolean isProvisional() {
-        return !values.isSet(Setting.ENDPOINT) && discovered.isProvisional();
+        return !values.isSet(Setting.ENDPOINT) && discoveryResult.isProvisional();
     }
 
     /** Returns whether the connection settings differ from those discovered later, so that the agent must restart. */
@@ -168,7 +168,7 @@ public record ConfigReport(
                                         "Check ETCD_AGENT_LISTEN_CERT, ETCD_AGENT_LISTEN_KEY and ETCD_AGENT_LISTEN_CACERT"
                                                 + " in /etc/default/etcd-agent"))))
                 .flatMap(Optional::stream);
-        Stream<ConfigProblem> userMismatch = discovered.unitUser().stream()
+        Stream<ConfigProblem> userMismatch = discoveryResult.unitUser().stream()
                 .filter(user -> !user.equals(currentUser()))
                 .map(user -> ConfigProblem.warning(
                         "This check runs as " + currentUser() + ", but the agent runs as " + user
@@ -177,7 +177,7 @@ public record ConfigReport(
         List<ConfigProblem> allProblems = Stream.of(problems.stream(), fileProblems, userMismatch)
                 .flatMap(stream -> stream)
                 .toList();
-        return new ConfigReport(values, errors, config, discovered, allProblems);
+        return new ConfigReport(values, errors, config, discoveryResult, allProblems);
     }
 
     private static Optional<ConfigProblem> checkTlsFiles(TlsFiles files) {
@@ -201,7 +201,7 @@ public record ConfigReport(
             SourcedValue<String> value = values.get(setting).orElse(new SourcedValue<>("-", "not set"));
             rows.add(List.of(setting.variable(), value.value(), value.source()));
         }
-        discovered.member().ifPresent(member -> {
+        discoveryResult.member().ifPresent(member -> {
             EtcdSettings etcd = member.settings();
             addRow(rows, "name", Optional.of(etcd.name()));
             addRow(rows, "data directory", Optional.of(etcd.dataDirectory()));

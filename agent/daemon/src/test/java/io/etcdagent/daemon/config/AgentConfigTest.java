@@ -35,7 +35,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 class AgentConfigTest {
 
-    private static final EtcdDiscovery.DiscoveryResult DISCOVERED =
+    private static final EtcdDiscovery.DiscoveryResult DISCOVERY_RESULT =
             DiscoveryFixture.runningMember("http://127.0.0.1:2379", Optional.empty(), Optional.empty());
 
     private record InvalidValues(Setting setting, List<String> values) {}
@@ -109,7 +109,7 @@ class AgentConfigTest {
                         Level.INFO,
                         Optional.empty(),
                         Check.thresholds(check -> check.parseThreshold(check.defaultThreshold())),
-                        DISCOVERED.member()),
+                        DISCOVERY_RESULT.member()),
                 config(Map.of("PATH", "/usr/bin", "ETCD_NAME", "node1")));
     }
 
@@ -182,7 +182,7 @@ class AgentConfigTest {
                         Check.thresholds(check -> check == Check.FSYNC_LATENCY
                                 ? OptionalDouble.empty()
                                 : check.parseThreshold(check == Check.DISK_FREE ? "5%" : check.defaultThreshold())),
-                        DISCOVERED.member()),
+                        DISCOVERY_RESULT.member()),
                 config(environment));
     }
 
@@ -209,13 +209,13 @@ class AgentConfigTest {
         "[::1]:2391, 0:0:0:0:0:0:0:1"
     })
     void metricsListen_loopbackAddress_isAccepted(String value, String address) {
-        InetSocketAddress port = config(Map.of("ETCD_AGENT_METRICS_LISTEN", value))
+        InetSocketAddress socketAddress = config(Map.of("ETCD_AGENT_METRICS_LISTEN", value))
                 .metricsAddress()
                 .orElseThrow();
 
-        assertEquals(address, port.getAddress().getHostAddress());
-        assertTrue(port.getAddress().isLoopbackAddress());
-        assertTrue(value.endsWith(":" + port.getPort()));
+        assertEquals(address, socketAddress.getAddress().getHostAddress());
+        assertTrue(socketAddress.getAddress().isLoopbackAddress());
+        assertTrue(value.endsWith(":" + socketAddress.getPort()));
     }
 
     @Test
@@ -300,27 +300,27 @@ class AgentConfigTest {
     }
 
     private static List<String> errors(Map<String, String> environment) {
-        return errors(environment, DISCOVERED);
+        return errors(environment, DISCOVERY_RESULT);
     }
 
     private static AgentConfig config(Map<String, String> environment) {
-        return config(environment, DISCOVERED);
+        return config(environment, DISCOVERY_RESULT);
     }
 
-    private static AgentConfig config(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
-        ConfigReport report = report(environment, discovered);
+    private static AgentConfig config(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discoveryResult) {
+        ConfigReport report = report(environment, discoveryResult);
         assertEquals(List.of(), report.errors());
         return report.config().orElseThrow();
     }
 
-    private static List<String> errors(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
-        ConfigReport report = report(environment, discovered);
+    private static List<String> errors(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discoveryResult) {
+        ConfigReport report = report(environment, discoveryResult);
         assertEquals(Optional.empty(), report.config());
         return report.errors();
     }
 
-    private static ConfigReport report(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
-        return ConfigReport.of(SettingValues.of(environment), unit -> discovered);
+    private static ConfigReport report(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discoveryResult) {
+        return ConfigReport.of(SettingValues.of(environment), unit -> discoveryResult);
     }
 
     @Test
@@ -337,7 +337,7 @@ class AgentConfigTest {
                         Optional.of(Path.of("/etcd/member.pem.key")))),
                 config.tls());
 
-        AgentConfig overridden = config(
+        AgentConfig overriddenConfig = config(
                 Map.of(
                         "ETCD_AGENT_CERT",
                         "/custom/cert.pem",
@@ -351,7 +351,7 @@ class AgentConfigTest {
                         Path.of("/etcd/ca.pem"),
                         Optional.of(Path.of("/custom/cert.pem")),
                         Optional.of(Path.of("/custom/key.pem")))),
-                overridden.tls());
+                overriddenConfig.tls());
     }
 
     @ParameterizedTest
@@ -380,13 +380,13 @@ class AgentConfigTest {
 
     @ParameterizedTest
     @CsvSource({"ETCD_AGENT_LISTEN_CERT", "ETCD_AGENT_LISTEN_KEY", "ETCD_AGENT_LISTEN_CACERT"})
-    void listen_missingFile_isRejected(String missing) {
+    void listen_missingFile_isRejected(String missingVariable) {
         Map<String, String> environment = new HashMap<>(Map.of(
                 "ETCD_AGENT_LISTEN", "[::]:2390",
                 "ETCD_AGENT_LISTEN_CERT", "/pki/server.pem",
                 "ETCD_AGENT_LISTEN_KEY", "/pki/server-key.pem",
                 "ETCD_AGENT_LISTEN_CACERT", "/pki/clients.pem"));
-        environment.remove(missing);
+        environment.remove(missingVariable);
 
         assertEquals(
                 List.of("ETCD_AGENT_LISTEN requires ETCD_AGENT_LISTEN_CERT, ETCD_AGENT_LISTEN_KEY and"

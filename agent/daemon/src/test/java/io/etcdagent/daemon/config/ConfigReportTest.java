@@ -34,11 +34,11 @@ class ConfigReportTest {
     private static final String ENDPOINT = "http://127.0.0.1:2379";
 
     private static Path ca;
-    private static IssuedCertificate server;
-    private static IssuedCertificate expired;
+    private static IssuedCertificate serverCertificate;
+    private static IssuedCertificate expiredCertificate;
 
     private final Map<String, String> environment = new HashMap<>();
-    private EtcdDiscovery.DiscoveryResult discovered =
+    private EtcdDiscovery.DiscoveryResult discoveryResult =
             DiscoveryFixture.runningMember(ENDPOINT, Optional.empty(), Optional.empty());
 
     @TempDir
@@ -50,23 +50,24 @@ class ConfigReportTest {
     static void issueCertificates(@TempDir Path pki) {
         TestCertificates authority = TestCertificates.create(pki);
         ca = authority.ca();
-        server = authority.issue("node1", List.of("IP:127.0.0.1"));
-        expired = authority.issueExpired("old", List.of("IP:127.0.0.1"));
+        serverCertificate = authority.issue("node1", List.of("IP:127.0.0.1"));
+        expiredCertificate = authority.issueExpired("old", List.of("IP:127.0.0.1"));
     }
 
     @BeforeEach
     void setUpListener() throws Exception {
-        key = Files.copy(server.key(), directory.resolve("key.pem"));
+        key = Files.copy(serverCertificate.key(), directory.resolve("key.pem"));
         Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-r-----"));
         environment.put("ETCD_AGENT_LISTEN", "127.0.0.1:2390");
-        environment.put("ETCD_AGENT_LISTEN_CERT", server.certificate().toString());
+        environment.put(
+                "ETCD_AGENT_LISTEN_CERT", serverCertificate.certificate().toString());
         environment.put("ETCD_AGENT_LISTEN_KEY", key.toString());
         environment.put("ETCD_AGENT_LISTEN_CACERT", ca.toString());
         environment.put("ETCD_AGENT_REMOTE_OBSERVE", "cn:monitor");
     }
 
     private ConfigReport report() {
-        return ConfigReport.of(SettingValues.of(environment), unit -> discovered)
+        return ConfigReport.of(SettingValues.of(environment), unit -> discoveryResult)
                 .withCertificates(Clock.systemUTC());
     }
 
@@ -87,14 +88,17 @@ class ConfigReportTest {
         Files.delete(key);
 
         assertTrue(report().isValid());
-        ConfigReport checked = report().withFileChecks();
-        assertFalse(checked.isValid());
-        assertTrue(checked.problems().toString().contains(key + ": no such file"), checked.problems()::toString);
+        ConfigReport checkedReport = report().withFileChecks();
+        assertFalse(checkedReport.isValid());
+        assertTrue(
+                checkedReport.problems().toString().contains(key + ": no such file"),
+                checkedReport.problems()::toString);
     }
 
     @Test
     void listener_expiredCertificate_isBlocking() {
-        environment.put("ETCD_AGENT_LISTEN_CERT", expired.certificate().toString());
+        environment.put(
+                "ETCD_AGENT_LISTEN_CERT", expiredCertificate.certificate().toString());
 
         assertSingleProblem(true, "expired at");
         assertFalse(report().isValid());
@@ -112,7 +116,7 @@ class ConfigReportTest {
     void listener_expiredCaInValidBundle_hasNoProblems() throws Exception {
         Path bundle = directory.resolve("bundle.pem");
         environment.put("ETCD_AGENT_LISTEN_CACERT", bundle.toString());
-        Files.writeString(bundle, Files.readString(expired.certificate()) + Files.readString(ca));
+        Files.writeString(bundle, Files.readString(expiredCertificate.certificate()) + Files.readString(ca));
 
         assertEquals(List.of(), report().problems());
     }
@@ -132,8 +136,8 @@ class ConfigReportTest {
                 discoveredMember.ca(),
                 Optional.empty(),
                 Optional.empty(),
-                Optional.of(CertificateFile.read(server.certificate())));
-        discovered = new EtcdDiscovery.DiscoveryResult(Optional.of(member), Optional.empty(), true, List.of());
+                Optional.of(CertificateFile.read(serverCertificate.certificate())));
+        discoveryResult = new EtcdDiscovery.DiscoveryResult(Optional.of(member), Optional.empty(), true, List.of());
 
         assertSingleProblem(true, "is not signed by a CA in " + otherCa);
 
@@ -142,7 +146,7 @@ class ConfigReportTest {
         assertEquals(List.of(), report().problems());
     }
 
-    private static EtcdDiscovery.DiscoveryResult notRunning(String endpoint) {
+    private static EtcdDiscovery.DiscoveryResult stoppedMember(String endpoint) {
         return new EtcdDiscovery.DiscoveryResult(
                 DiscoveryFixture.runningMember(endpoint, Optional.empty(), Optional.empty())
                         .member(),
@@ -155,7 +159,7 @@ class ConfigReportTest {
     void isProvisional_problemsWhileEtcdIsDown_returnsTrue() {
         assertFalse(report().isProvisional());
 
-        discovered = notRunning(ENDPOINT);
+        discoveryResult = stoppedMember(ENDPOINT);
         assertTrue(report().isProvisional());
 
         environment.put("ETCD_AGENT_ENDPOINT", ENDPOINT);
@@ -166,10 +170,10 @@ class ConfigReportTest {
     void isOutdatedBy_differentEndpoint_returnsTrue() {
         AgentConfig currentConfig = report().config().orElseThrow();
 
-        discovered = notRunning(ENDPOINT);
+        discoveryResult = stoppedMember(ENDPOINT);
         assertFalse(report().isOutdatedBy(currentConfig));
 
-        discovered = notRunning("http://10.0.0.1:2379");
+        discoveryResult = stoppedMember("http://10.0.0.1:2379");
         assertTrue(report().isOutdatedBy(currentConfig));
     }
 
@@ -177,7 +181,7 @@ class ConfigReportTest {
     void print_showsValuesSourcesAndProblems() {
         environment.clear();
         environment.put("ETCD_AGENT_REMOTE_OPERATE", "cn:a");
-        discovered = notRunning("http://10.0.0.1:2379");
+        discoveryResult = stoppedMember("http://10.0.0.1:2379");
         ByteArrayOutputStream out = new ByteArrayOutputStream();
 
         report().print(new PrintStream(out, true, StandardCharsets.UTF_8));

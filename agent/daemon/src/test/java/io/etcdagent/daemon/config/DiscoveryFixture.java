@@ -24,15 +24,15 @@ final class DiscoveryFixture {
                 Path.of("/"));
         LocalMember member = new LocalMember(
                 settings,
-                Optional.of(sourced(URI.create(endpoint))),
-                ca.map(file -> sourced(Path.of(file))),
-                certificate.map(file -> sourced(Path.of(file))),
-                certificate.map(file -> sourced(Path.of(file + ".key"))),
+                Optional.of(sourcedValue(URI.create(endpoint))),
+                ca.map(file -> sourcedValue(Path.of(file))),
+                certificate.map(file -> sourcedValue(Path.of(file))),
+                certificate.map(file -> sourcedValue(Path.of(file + ".key"))),
                 Optional.empty());
         return new EtcdDiscovery.DiscoveryResult(Optional.of(member), Optional.of("etcd"), true, List.of());
     }
 
-    private static <T> SourcedValue<T> sourced(T value) {
+    private static <T> SourcedValue<T> sourcedValue(T value) {
         return new SourcedValue<>(value, "ETCD_X in /etc/default/etcd");
     }
 }

@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
-import io.etcdagent.daemon.testing.Fragmentation;
+import io.etcdagent.daemon.testing.DatabaseFragmenter;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;
@@ -116,7 +116,7 @@ class GrpcEtcdConnectionIT {
     @Test
     void defragment_shrinksDatabaseFile() throws EtcdException {
         EtcdConnection member = connections.to(cluster.followers().get(0));
-        new Fragmentation(member).create();
+        new DatabaseFragmenter(member).fragment();
         long sizeBefore = member.status(TIMEOUT).dbSize();
         member.defragment(TIMEOUT);
         assertTrue(member.status(TIMEOUT).dbSize() < sizeBefore / 2);

@@ -48,7 +48,7 @@ final class FaultMatrixIT {
         long startNanos = System.nanoTime();
         boolean passed = false;
         try {
-            assertEquals(List.of(), FaultScenario.run(faultCase, currentCluster));
+            assertEquals(List.of(), FaultScenario.findViolations(faultCase, currentCluster));
             passed = true;
         } catch (AssertionError | RuntimeException e) {
             throw new AssertionError(

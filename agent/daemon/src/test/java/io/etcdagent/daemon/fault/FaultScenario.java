@@ -70,7 +70,7 @@ final class FaultScenario {
      * @return the safety violations that were observed
      * @throws AssertionError if an expected event times out
      */
-    static List<String> run(FaultCase faultCase, FaultCluster cluster) {
+    static List<String> findViolations(FaultCase faultCase, FaultCluster cluster) {
         TestAgent leader = cluster.agents().leaderByMetrics();
         TestAgent target = faultCase.leader()
                 ? leader
@@ -85,11 +85,11 @@ final class FaultScenario {
             faultCase.fault().inject(scenario);
             cluster.awaitIdle();
             writers.awaitMoreWrites(3, FaultCluster.TIMEOUT);
-            return scenario.run(writers);
+            return scenario.findViolations(writers);
         }
     }
 
-    private List<String> run(Workload writers) {
+    private List<String> findViolations(Workload writers) {
         writers.stopAndFindLostWrites().stream()
                 .limit(1)
                 .forEach(lost -> violations.add("acknowledged write lost: " + lost));

@@ -209,18 +209,18 @@ class AgentSimulationTest {
 
         private void cancel() {
             send("cancel", target -> {
-                Optional<OperationView> running = target.operations().current();
-                if (running.isPresent()) {
-                    target.operations().cancel(running.get().id());
+                Optional<OperationView> operation = target.operations().current();
+                if (operation.isPresent()) {
+                    target.operations().cancel(operation.get().id());
                 }
             });
         }
 
-        private void declareRollout(List<Host> members, Optional<String> hook) {
-            declareRollout(members, hook, scheduler.random().nextInt(3));
+        private void startRollout(List<Host> members, Optional<String> hook) {
+            startRollout(members, hook, scheduler.random().nextInt(3));
         }
 
-        private void declareRollout(List<Host> members, Optional<String> hook, double settleSeconds) {
+        private void startRollout(List<Host> members, Optional<String> hook, double settleSeconds) {
             RolloutRequest request = RolloutRequest.defaults()
                     .withHook(hook.orElse(null))
                     .withSettleSeconds(settleSeconds)
@@ -323,7 +323,7 @@ class AgentSimulationTest {
             if (!host.disk.isInStopPhase()) {
                 stopViolation = host.name + " was stopped without a checkpoint of the stop phase";
             }
-            long earliestValidRead = Math.max(host.disk.writtenAt(), scheduler.nanos() - MAX_CHECK_AGE.toNanos());
+            long earliestValidRead = Math.max(host.disk.lastWriteNanos(), scheduler.nanos() - MAX_CHECK_AGE.toNanos());
             for (Host peer : hosts) {
                 boolean servedRead = etcd.lastRead(host.name, peer.name)
                         .filter(read -> read.revision() >= record.get().createRevision())
@@ -339,7 +339,7 @@ class AgentSimulationTest {
         }
 
         private Optional<KeyValue> findRecord(Host host) {
-            return etcd.stored(SimulatedAgent.KEYS.disruption()).stream()
+            return etcd.committedKeys(SimulatedAgent.KEYS.disruption()).stream()
                     .filter(key -> isWrittenBy(host, key))
                     .findFirst();
         }
@@ -349,7 +349,8 @@ class AgentSimulationTest {
         }
 
         private boolean isQueued(Host host) {
-            return etcd.stored(SimulatedAgent.KEYS.restartLockQueue()).stream().anyMatch(key -> isWrittenBy(host, key));
+            return etcd.committedKeys(SimulatedAgent.KEYS.restartLockQueue()).stream()
+                    .anyMatch(key -> isWrittenBy(host, key));
         }
 
         /** Returns whether an operation on the host wrote the given disruption record or lock key. */
@@ -362,9 +363,9 @@ class AgentSimulationTest {
         }
 
         private List<Host> randomHosts() {
-            Host chosen = randomHost();
+            Host requiredHost = randomHost();
             return hosts.stream()
-                    .filter(host -> host == chosen || random.nextInt(3) == 0)
+                    .filter(host -> host == requiredHost || random.nextInt(3) == 0)
                     .toList();
         }
 
@@ -383,14 +384,14 @@ class AgentSimulationTest {
         private void submitRandomOperation() {
             switch (random.nextInt(7)) {
                 case 0 -> randomHost().submit(OperationKind.STOP);
-                case 1 -> randomHost().declareRollout(randomHosts(), randomHook());
+                case 1 -> randomHost().startRollout(randomHosts(), randomHook());
                 default -> randomHosts().forEach(host -> host.submit(OperationKind.RESTART, randomHook()));
             }
         }
 
         private void submitRandomRequest() {
             boolean hasRollout =
-                    !etcd.stored(SimulatedAgent.KEYS.currentRollout()).isEmpty();
+                    !etcd.committedKeys(SimulatedAgent.KEYS.currentRollout()).isEmpty();
             if (hasRollout && random.nextBoolean()) {
                 randomHost().changeRollout(random.nextInt(4));
                 return;
@@ -467,9 +468,9 @@ class AgentSimulationTest {
                     items.add("the rescue timer of " + host.name + " is armed");
                 }
             }
-            etcd.stored(SimulatedAgent.KEYS.disruption()).forEach(key -> items.add("record " + key.value()));
-            etcd.stored(SimulatedAgent.KEYS.restartLockQueue()).forEach(key -> items.add("lock " + key.value()));
-            for (KeyValue key : etcd.stored(SimulatedAgent.KEYS.rollouts())) {
+            etcd.committedKeys(SimulatedAgent.KEYS.disruption()).forEach(key -> items.add("record " + key.value()));
+            etcd.committedKeys(SimulatedAgent.KEYS.restartLockQueue()).forEach(key -> items.add("lock " + key.value()));
+            for (KeyValue key : etcd.committedKeys(SimulatedAgent.KEYS.rollouts())) {
                 if (!key.key().equals(SimulatedAgent.KEYS.currentRollout())) {
                     RolloutView rollout = parseRollout(key);
                     boolean settled = rollout.state() != RolloutState.RUNNING
@@ -529,14 +530,14 @@ class AgentSimulationTest {
         }
 
         private boolean isRolloutRunning() {
-            return etcd.stored(SimulatedAgent.KEYS.rollouts()).stream()
+            return etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).stream()
                     .filter(key -> !key.key().equals(SimulatedAgent.KEYS.currentRollout()))
                     .anyMatch(key -> parseRollout(key).state() == RolloutState.RUNNING);
         }
 
         /** Returns the host whose agent has just claimed its turn in the rollout. */
         private Optional<Host> findHostAtStartOfTurn() {
-            return etcd.stored(SimulatedAgent.KEYS.rollouts()).stream()
+            return etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).stream()
                     .filter(key -> key.value().contains("\"Starting.\""))
                     .flatMap(key -> parseRollout(key).members().stream())
                     .filter(member -> member.state() == RolloutMemberState.RUNNING)
@@ -686,7 +687,7 @@ class AgentSimulationTest {
             cluster.injectFreezes = false;
             while (cluster.findHostAtStartOfTurn().isEmpty()) {
                 scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
-                cluster.hosts.get(0).declareRollout(cluster.hosts, Optional.empty());
+                cluster.hosts.get(0).startRollout(cluster.hosts, Optional.empty());
                 scheduler.waitUntil(
                         () -> cluster.findHostAtStartOfTurn().isPresent(), Duration.ofSeconds(20), "await first turn");
             }
@@ -712,7 +713,7 @@ class AgentSimulationTest {
             Host host = cluster.randomHost();
             while (!cluster.isRolloutRunning()) {
                 scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
-                host.declareRollout(List.of(host), Optional.empty(), 360);
+                host.startRollout(List.of(host), Optional.empty(), 360);
                 scheduler.waitUntil(cluster::isRolloutRunning, Duration.ofSeconds(20), "await rollout");
             }
             scheduler.waitUntil(
@@ -727,7 +728,7 @@ class AgentSimulationTest {
 
             assertEquals(
                     List.of(RolloutMemberState.SUCCEEDED),
-                    cluster.etcd.stored(SimulatedAgent.KEYS.rollouts()).stream()
+                    cluster.etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).stream()
                             .filter(key -> !key.key().equals(SimulatedAgent.KEYS.currentRollout()))
                             .flatMap(key -> Cluster.parseRollout(key).members().stream())
                             .map(RolloutView.RolloutMemberView::state)
@@ -754,7 +755,7 @@ class AgentSimulationTest {
             cluster.hosts.forEach(host -> host.losesDiskOnReboot = loseDisks);
             while (!cluster.isRolloutRunning()) {
                 scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
-                cluster.hosts.get(0).declareRollout(cluster.hosts, Optional.of(OperationRequest.REBOOT));
+                cluster.hosts.get(0).startRollout(cluster.hosts, Optional.of(OperationRequest.REBOOT));
                 scheduler.waitUntil(cluster::isRolloutRunning, Duration.ofSeconds(20), "await rollout");
             }
             cluster.awaitConvergence(() -> {});

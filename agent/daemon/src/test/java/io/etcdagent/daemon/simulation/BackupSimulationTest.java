@@ -91,14 +91,14 @@ class BackupSimulationTest {
         }
 
         @Override
-        public Backup create(EtcdConnection member, MemberId expected, boolean deletes) {
-            assertTrue(!diskFull && deletes);
+        public Backup create(EtcdConnection member, MemberId expectedId, boolean deleteExpired) {
+            assertTrue(!diskFull && deleteExpired);
             long startNanos = cluster.scheduler.nanos();
             backingUp = true;
             cluster.scheduler.sleep(
                     cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "take backup");
             backingUp = false;
-            cluster.completed.add(new CompletedBackup(name, startNanos));
+            cluster.completedBackups.add(new CompletedBackup(name, startNanos));
             return new Backup(Path.of("/backups/etcd.db"), process.now(), 1, 1, false);
         }
     }
@@ -109,7 +109,7 @@ class BackupSimulationTest {
         private final Scheduler scheduler;
         private final SimulatedEtcd etcd;
         private final List<Host> hosts = new ArrayList<>();
-        private final List<CompletedBackup> completed = new ArrayList<>();
+        private final List<CompletedBackup> completedBackups = new ArrayList<>();
 
         private Cluster(Scheduler scheduler) {
             this.scheduler = scheduler;
@@ -133,7 +133,7 @@ class BackupSimulationTest {
 
         private void awaitBackupCount(int count) {
             assertTrue(
-                    scheduler.waitUntil(() -> completed.size() >= count, TAKEOVER_TIMEOUT, "await backup"),
+                    scheduler.waitUntil(() -> completedBackups.size() >= count, TAKEOVER_TIMEOUT, "await backup"),
                     "no agent completed the backup");
         }
 
@@ -153,11 +153,11 @@ class BackupSimulationTest {
                 cluster.awaitBackupStarted();
                 fault.inject(cluster);
                 cluster.awaitBackupCount(count);
-                assertEquals(count, cluster.completed.size());
+                assertEquals(count, cluster.completedBackups.size());
                 if (count > 1) {
-                    Duration gap =
-                            Duration.ofNanos(cluster.completed.get(count - 1).startNanos()
-                                    - cluster.completed.get(count - 2).startNanos());
+                    Duration gap = Duration.ofNanos(
+                            cluster.completedBackups.get(count - 1).startNanos()
+                                    - cluster.completedBackups.get(count - 2).startNanos());
                     assertTrue(gap.compareTo(INTERVAL.minusSeconds(2)) > 0, () -> "too soon, after " + gap);
                     assertTrue(gap.compareTo(INTERVAL.plus(TAKEOVER_TIMEOUT)) < 0, () -> "too late, after " + gap);
                 }
@@ -201,7 +201,7 @@ class BackupSimulationTest {
             cluster.awaitBackupCount(1);
             cluster.hosts.forEach(host -> host.diskFull = true);
             scheduler.sleep(INTERVAL.multipliedBy(2), "all disks full");
-            assertEquals(1, cluster.completed.size());
+            assertEquals(1, cluster.completedBackups.size());
 
             cluster.randomHost().diskFull = false;
             cluster.awaitBackupCount(2);
@@ -219,7 +219,7 @@ class BackupSimulationTest {
             }
             String leader = cluster.etcd.leader().orElseThrow();
             List<String> backupHosts =
-                    cluster.completed.stream().map(CompletedBackup::host).toList();
+                    cluster.completedBackups.stream().map(CompletedBackup::host).toList();
             assertFalse(backupHosts.contains(leader), backupHosts + " with leader " + leader);
             assertEquals(backupHosts.get(0), backupHosts.get(2));
             assertEquals(backupHosts.get(1), backupHosts.get(3));
@@ -236,7 +236,7 @@ class BackupSimulationTest {
             cluster.etcd.stop("host1");
             cluster.etcd.stop("host2");
             scheduler.sleep(INTERVAL.multipliedBy(3), "no quorum");
-            assertEquals(1, cluster.completed.size());
+            assertEquals(1, cluster.completedBackups.size());
 
             HOSTS.forEach(cluster.etcd::start);
             cluster.awaitBackupCount(2);

@@ -111,14 +111,14 @@ class RestartLockSimulationTest {
                     while (checksRecord && record.read().isPresent() && !newClaim.isLost()) {
                         scheduler.sleep(Duration.ofSeconds(1), "await record removal");
                     }
-                    DisruptionRecord.StoredDisruption created = record.create(newClaim.lockKey(), disruption());
+                    DisruptionRecord.StoredDisruption createdRecord = record.create(newClaim.lockKey(), disruption());
                     inCriticalSection = true;
                     scheduler.sleep(
                             scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(40)), "critical section");
                     inCriticalSection = false;
                     completedRounds++;
-                    record.clear(created.token());
-                    return created.token();
+                    record.clear(createdRecord.token());
+                    return createdRecord.token();
                 } finally {
                     claim = Optional.empty();
                 }
@@ -127,10 +127,11 @@ class RestartLockSimulationTest {
 
         /** Removes the record that this host left behind after a crash or a lost response. */
         private void removeStaleRecord(DisruptionRecord record) throws CoordinationException {
-            Optional<DisruptionRecord.StoredDisruption> stored = record.read();
-            if (stored.isPresent() && stored.get().disruption().host().equals(name)) {
+            Optional<DisruptionRecord.StoredDisruption> storedRecord = record.read();
+            if (storedRecord.isPresent()
+                    && storedRecord.get().disruption().host().equals(name)) {
                 inCriticalSection = false;
-                record.clear(stored.get().token());
+                record.clear(storedRecord.get().token());
             }
         }
 

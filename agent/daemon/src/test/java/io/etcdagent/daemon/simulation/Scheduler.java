@@ -144,7 +144,7 @@ final class Scheduler {
     private final CountDownLatch finished = new CountDownLatch(1);
     private final AtomicInteger steps = new AtomicInteger();
     private final List<Task> tasks = new ArrayList<>();
-    private final List<Task> ready = new ArrayList<>();
+    private final List<Task> runnableTasks = new ArrayList<>();
     private final PriorityQueue<Event> events =
             new PriorityQueue<>(Comparator.comparingLong(Event::atNanos).thenComparingLong(Event::sequence));
     private final List<Invariant> invariants = new ArrayList<>();
@@ -394,28 +394,29 @@ final class Scheduler {
                     }
                 }
             }
-            long wakeUp = events.isEmpty() ? Long.MAX_VALUE : events.element().atNanos();
-            ready.clear();
+            long wakeUpNanos =
+                    events.isEmpty() ? Long.MAX_VALUE : events.element().atNanos();
+            runnableTasks.clear();
             for (Task task : tasks) {
                 if (task.isDead()) {
                     // Let it unwind.
                     return task;
                 }
                 if (task.process.frozenUntil() > now) {
-                    wakeUp = Math.min(wakeUp, task.process.frozenUntil());
+                    wakeUpNanos = Math.min(wakeUpNanos, task.process.frozenUntil());
                 } else if (task.canRun()) {
-                    ready.add(task);
+                    runnableTasks.add(task);
                 } else {
-                    wakeUp = Math.min(wakeUp, task.deadline);
+                    wakeUpNanos = Math.min(wakeUpNanos, task.deadline);
                 }
             }
-            if (!ready.isEmpty()) {
-                return ready.get(random.nextInt(ready.size()));
+            if (!runnableTasks.isEmpty()) {
+                return runnableTasks.get(random.nextInt(runnableTasks.size()));
             }
-            if (wakeUp == Long.MAX_VALUE) {
+            if (wakeUpNanos == Long.MAX_VALUE) {
                 fail("deadlock:" + tasks.stream().map(Task::describeLastStep).collect(Collectors.joining()), null);
             } else {
-                now = wakeUp;
+                now = wakeUpNanos;
             }
         }
     }

@@ -54,16 +54,16 @@ class SchedulerTest {
         Scheduler.run(1, scheduler -> {
             List<String> events = new ArrayList<>();
             SimulatedTime time = scheduler.newProcess("a");
-            Time.Signal never = time.signal();
+            Time.Signal unusedSignal = time.signal();
             time.start("waiter", () -> {
                 try {
-                    never.await(Duration.ofDays(1));
+                    unusedSignal.await(Duration.ofDays(1));
                     events.add("woken");
                 } catch (InterruptedException e) {
                     events.add("interrupted");
                 } finally {
                     events.add("unwound");
-                    never.raise();
+                    unusedSignal.raise();
                     events.add("had a side effect");
                 }
             });

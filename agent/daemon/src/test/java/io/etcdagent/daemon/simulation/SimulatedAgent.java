@@ -81,7 +81,7 @@ final class SimulatedAgent {
             SimulatedEtcd etcd,
             SimulatedUnit unit,
             Hooks hooks,
-            UnitHistory.BootIdSource boot,
+            UnitHistory.BootIdSource bootIdSource,
             SimulatedDisk disk,
             MemberCache memberCache) {
         this.time = time;
@@ -102,7 +102,7 @@ final class SimulatedAgent {
                 unit,
                 hooks,
                 view -> unit.preflight(),
-                boot,
+                bootIdSource,
                 etcd.connections(hostName, time),
                 time.executor(),
                 time);

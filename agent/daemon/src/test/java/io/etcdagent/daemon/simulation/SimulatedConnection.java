@@ -309,7 +309,7 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public void snapshot(SnapshotReceiver target, Duration timeout, Duration progress) {
+    public void snapshot(SnapshotReceiver receiver, Duration timeout, Duration idleTimeout) {
         throw notSimulated();
     }
 

@@ -16,10 +16,10 @@ import java.util.function.Consumer;
 final class SimulatedDisk implements OperationStore {
 
     private final Scheduler scheduler;
-    private Optional<OperationCheckpoint> stored = Optional.empty();
-    private long writtenAt;
+    private Optional<OperationCheckpoint> storedCheckpoint = Optional.empty();
+    private long lastWriteNanos;
     private Consumer<OperationCheckpoint> beforeWrite = checkpoint -> {};
-    private int failuresLeft;
+    private int remainingFailures;
 
     SimulatedDisk(Scheduler scheduler) {
         this.scheduler = scheduler;
@@ -32,46 +32,46 @@ final class SimulatedDisk implements OperationStore {
 
     /** Fails the given number of writes, as a full disk would. */
     void failNextWrites(int writes) {
-        failuresLeft = writes;
+        remainingFailures = writes;
     }
 
     /** Returns the stored checkpoint without adding to the trace. */
     Optional<OperationCheckpoint> storedCheckpoint() {
-        return stored;
+        return storedCheckpoint;
     }
 
     /** Returns whether the checkpoint tells a restarted agent that etcd may have been stopped. */
     boolean isInStopPhase() {
-        return stored.filter(
-                        checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOP)
+        return storedCheckpoint
+                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOP)
                 .isPresent();
     }
 
-    long writtenAt() {
-        return writtenAt;
+    long lastWriteNanos() {
+        return lastWriteNanos;
     }
 
     void wipe() {
-        stored = Optional.empty();
+        storedCheckpoint = Optional.empty();
     }
 
     @Override
     public Optional<OperationCheckpoint> read() {
         scheduler.record("read checkpoint");
-        return stored;
+        return storedCheckpoint;
     }
 
     @Override
     public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
         beforeWrite.accept(checkpoint);
         scheduler.yieldToOthers("write checkpoint:", checkpoint);
-        if (failuresLeft > 0) {
-            failuresLeft--;
+        if (remainingFailures > 0) {
+            remainingFailures--;
             IOException cause = new IOException("No space left on device");
             throw new OperationStoreException("Cannot write the checkpoint: " + cause.getMessage(), cause);
         }
-        stored = Optional.of(checkpoint);
-        writtenAt = scheduler.nanos();
+        storedCheckpoint = Optional.of(checkpoint);
+        lastWriteNanos = scheduler.nanos();
         scheduler.yieldToOthers("fsync checkpoint");
     }
 }

@@ -68,7 +68,7 @@ final class SimulatedEtcd {
 
         private int startCount = 1;
         private MemberId leader = MemberId.NONE;
-        private long applied;
+        private long appliedIndex;
 
         private Node(String host) {
             this.host = host;
@@ -127,7 +127,7 @@ final class SimulatedEtcd {
         }
 
         boolean hasApplied(long minIndex) {
-            return applied >= minIndex;
+            return appliedIndex >= minIndex;
         }
     }
 
@@ -147,7 +147,7 @@ final class SimulatedEtcd {
     private Optional<Node> leader = Optional.empty();
     private long term = 1;
     private long index = 10;
-    private long committedAt;
+    private long lastCommitNanos;
     private final Map<String, Read> reads = new HashMap<>();
     private double lossRate;
 
@@ -204,7 +204,7 @@ final class SimulatedEtcd {
     }
 
     /** Returns the committed keys under a prefix, even without a quorum. */
-    List<KeyValue> stored(String prefix) {
+    List<KeyValue> committedKeys(String prefix) {
         return keys.list(prefix);
     }
 
@@ -333,8 +333,8 @@ final class SimulatedEtcd {
         });
     }
 
-    private void startTerm(Node elected) {
-        scheduler.record(elected.host + " elected leader");
+    private void startTerm(Node newLeader) {
+        scheduler.record(newLeader.host + " elected leader");
         term++;
         index++;
         // A new leader resets every lease to its full TTL (lease/lessor.go, Promote).
@@ -345,7 +345,7 @@ final class SimulatedEtcd {
     private boolean canLead(Node node) {
         return node.isListening()
                 && hasQuorum(node)
-                && nodes.values().stream().noneMatch(peer -> peer.applied > node.applied);
+                && nodes.values().stream().noneMatch(peer -> peer.appliedIndex > node.appliedIndex);
     }
 
     private boolean hasQuorum(Node node) {
@@ -372,7 +372,7 @@ final class SimulatedEtcd {
     /** Appends an entry to the log and replicates it immediately. */
     private void commit() {
         index++;
-        committedAt = scheduler.nanos();
+        lastCommitNanos = scheduler.nanos();
         replicate();
     }
 
@@ -380,7 +380,7 @@ final class SimulatedEtcd {
         for (Node node : nodes.values()) {
             if (node.isListening()
                     && leader.filter(current -> isConnected(node, current)).isPresent()) {
-                node.applied = index;
+                node.appliedIndex = index;
             }
         }
     }
@@ -403,14 +403,24 @@ final class SimulatedEtcd {
         MemberId id = node.member.id();
         // A follower learns of a commit only with the next heartbeat.
         boolean behind = !node.leader.equals(id)
-                && scheduler.nanos() - committedAt < HEARTBEAT_INTERVAL.toNanos()
+                && scheduler.nanos() - lastCommitNanos < HEARTBEAT_INTERVAL.toNanos()
                 && scheduler.random().nextBoolean();
-        long applied = behind ? node.applied - 1 : node.applied;
+        long appliedIndex = behind ? node.appliedIndex - 1 : node.appliedIndex;
         Stream<String> errors = Stream.concat(
                 node.leader.isNone() ? Stream.of("etcdserver: no leader") : Stream.of(),
                 alarms.stream().map(alarm -> "alarm:" + alarm.kind()));
         return new MemberStatus(
-                CLUSTER_ID, id, "3.5.16", node.leader, false, term, applied, applied, 20_480, 20_480, errors.toList());
+                CLUSTER_ID,
+                id,
+                "3.5.16",
+                node.leader,
+                false,
+                term,
+                appliedIndex,
+                appliedIndex,
+                20_480,
+                20_480,
+                errors.toList());
     }
 
     List<Alarm> alarms() {

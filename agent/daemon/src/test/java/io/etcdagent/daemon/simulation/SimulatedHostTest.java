@@ -145,7 +145,7 @@ class SimulatedHostTest {
             cluster.advance(Duration.ofSeconds(25));
             assertTrue(cluster.connect("host1").get("/renewed", TIMEOUT).isPresent());
             cluster.advance(Duration.ofSeconds(10));
-            assertEquals(List.of(), cluster.etcd.stored("/"));
+            assertEquals(List.of(), cluster.etcd.committedKeys("/"));
         });
     }
 
@@ -158,7 +158,7 @@ class SimulatedHostTest {
                     Kind.TIMEOUT,
                     errorKind(() ->
                             cluster.connect("host1").commit(Transaction.begin().put("/a", ""), TIMEOUT)));
-            applied[0] += cluster.etcd.stored("/a").size();
+            applied[0] += cluster.etcd.committedKeys("/a").size();
         });
         assertTrue(applied[0] > 0 && applied[0] < 20, "applied " + applied[0]);
     }
@@ -178,11 +178,11 @@ class SimulatedHostTest {
             // Shorter than the minimum latency.
             cluster.advance(Duration.ofNanos(100_000));
             sender.crash();
-            assertEquals(List.of(), cluster.etcd.stored("/"));
+            assertEquals(List.of(), cluster.etcd.committedKeys("/"));
             cluster.advance(Duration.ofSeconds(1));
             assertEquals(
                     List.of("/a"),
-                    cluster.etcd.stored("/").stream().map(KeyValue::key).toList());
+                    cluster.etcd.committedKeys("/").stream().map(KeyValue::key).toList());
         });
     }
 

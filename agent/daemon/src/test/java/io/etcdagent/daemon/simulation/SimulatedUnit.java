@@ -46,7 +46,7 @@ final class SimulatedUnit extends FakeUnit {
     /** Whether an agent has started etcd despite a blocking preflight finding. */
     private boolean startedHarmfully;
 
-    private int failuresLeft;
+    private int remainingFailures;
     private boolean denyStarts;
 
     /** How long a stop job stays queued. A start during that time cancels the job, and etcd keeps running. */
@@ -141,7 +141,7 @@ final class SimulatedUnit extends FakeUnit {
 
     /** Fails the given number of systemctl calls. */
     void failNextCalls(int calls) {
-        failuresLeft = calls;
+        remainingFailures = calls;
     }
 
     /** Denies all further start requests of the agent. The rescue timer can still start etcd. */
@@ -156,8 +156,8 @@ final class SimulatedUnit extends FakeUnit {
 
     private void systemctl(String command) throws UnitException {
         scheduler.sleep(scheduler.randomDuration(Duration.ofMillis(2), Duration.ofMillis(50)), "systemctl", command);
-        if (failuresLeft > 0) {
-            failuresLeft--;
+        if (remainingFailures > 0) {
+            remainingFailures--;
             throw new UnitException("systemctl " + command + " failed: Connection timed out");
         }
     }
@@ -165,7 +165,7 @@ final class SimulatedUnit extends FakeUnit {
     @Override
     public UnitState state() throws UnitException {
         systemctl("show");
-        ActiveState active = switch (node.phase()) {
+        ActiveState activeState = switch (node.phase()) {
             case DOWN -> {
                 if (autoRestartPending) {
                     yield ActiveState.ACTIVATING;
@@ -177,8 +177,8 @@ final class SimulatedUnit extends FakeUnit {
                 stopping && scheduler.nanos() >= stopStartsAtNanos ? ActiveState.DEACTIVATING : ActiveState.ACTIVE;
         };
         return new UnitState(
-                active,
-                switch (active) {
+                activeState,
+                switch (activeState) {
                     case ACTIVE -> "running";
                     case ACTIVATING -> autoRestartPending ? "auto-restart" : "start";
                     case DEACTIVATING -> "stop-sigterm";

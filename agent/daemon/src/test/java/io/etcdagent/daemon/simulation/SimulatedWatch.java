@@ -109,10 +109,10 @@ final class SimulatedWatch implements Watch, Runnable {
 
     /** Queues the changes of a log entry. They are delivered once the member has applied it. */
     void enqueue(List<String> keys, long index) {
-        List<String> watched =
+        List<String> watchedKeys =
                 keys.stream().filter(key -> key.startsWith(prefix)).toList();
-        if (!watched.isEmpty()) {
-            pendingEvents.add(new WatchEvent(watched, index));
+        if (!watchedKeys.isEmpty()) {
+            pendingEvents.add(new WatchEvent(watchedKeys, index));
         }
     }
 

@@ -39,8 +39,8 @@ public class FakeUnit implements EtcdUnit {
     }
 
     /** Returns a unit state without errors. */
-    public static UnitState state(ActiveState active, String invocationId) {
-        return new UnitState(active, "running", Optional.of(invocationId), Optional.empty(), 42, "success", 0, 0);
+    public static UnitState state(ActiveState activeState, String invocationId) {
+        return new UnitState(activeState, "running", Optional.of(invocationId), Optional.empty(), 42, "success", 0, 0);
     }
 
     /** Returns the preflight report for the next start. */

@@ -26,13 +26,13 @@ public final class Observations {
     }
 
     /** Returns a healthy voter with the given applied index. */
-    public static MemberObservation voter(int number, long applied) {
-        return observe(ClusterFixture.of(number).committed(applied), number);
+    public static MemberObservation voter(int number, long appliedIndex) {
+        return observe(ClusterFixture.of(number).committed(appliedIndex), number);
     }
 
     /** Returns a healthy learner with the given applied index. */
-    public static MemberObservation learner(int number, long applied) {
-        return observe(ClusterFixture.of(1).learner(number).committed(applied), number);
+    public static MemberObservation learner(int number, long appliedIndex) {
+        return observe(ClusterFixture.of(1).learner(number).committed(appliedIndex), number);
     }
 
     public static MemberObservation unreachable(int number) {
@@ -40,8 +40,8 @@ public final class Observations {
     }
 
     /** Returns a voter that reports its status but cannot serve linearizable reads. */
-    public static MemberObservation partitioned(int number, long applied) {
-        return observe(ClusterFixture.of(number).committed(applied).readFails(number), number);
+    public static MemberObservation partitioned(int number, long appliedIndex) {
+        return observe(ClusterFixture.of(number).committed(appliedIndex).readFails(number), number);
     }
 
     private static MemberObservation observe(ClusterFixture cluster, int number) {

@@ -9,7 +9,7 @@ import io.etcdagent.testkit.Etcdctl;
 import java.time.Duration;
 
 /** Fragments the database files of a cluster by writing, deleting and compacting large values. */
-public final class Fragmentation {
+public final class DatabaseFragmenter {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final int KEY_COUNT = 40;
@@ -17,12 +17,12 @@ public final class Fragmentation {
 
     private final EtcdConnection member;
 
-    public Fragmentation(EtcdConnection member) {
+    public DatabaseFragmenter(EtcdConnection member) {
         this.member = member;
     }
 
     /** Frees about 10 MiB of pages, and waits until most of the member's database file is unused. */
-    public void create() throws EtcdException {
+    public void fragment() throws EtcdException {
         for (int i = 0; i < KEY_COUNT; i++) {
             member.commit(Transaction.begin().put("/filler/" + i, VALUE), TIMEOUT);
         }
@@ -32,7 +32,11 @@ public final class Fragmentation {
                     .revision();
         }
         new Etcdctl(member.endpoint()).run("compact", "--physical", Long.toString(revision));
-        Await.until("most of the database file is free", TIMEOUT, this::writeAndGetStatus, Fragmentation::isMostlyFree);
+        Await.until(
+                "most of the database file is free",
+                TIMEOUT,
+                this::writeAndGetStatus,
+                DatabaseFragmenter::isMostlyFree);
     }
 
     /** bbolt reports pages as free only after the transaction that follows the one that freed them. */
