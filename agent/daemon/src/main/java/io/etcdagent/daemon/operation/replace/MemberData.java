@@ -42,7 +42,7 @@ public class MemberData {
      * Creates an instance without accessing the disk.
      *
      * @param directory etcd's data directory, or empty if etcd's settings are unavailable
-     * @param stateDirectory an existing directory, in whose subdirectory {@code snapshots} the snapshots are stored
+     * @param stateDirectory the agent's state directory, which must exist; snapshots are stored below it
      */
     public MemberData(Optional<DataDirectory> directory, Path stateDirectory, Time time) {
         this.directory = directory;
@@ -53,17 +53,17 @@ public class MemberData {
     /**
      * Checks whether the data can be moved aside and whether there is enough space for a new member. Changes nothing.
      *
-     * @param deadId the hexadecimal ID of the member that owns the data
+     * @param deadMemberId the hexadecimal ID of the member that owns the data
      * @param maxDbSize the size of the largest database file of the other members, in bytes
      */
-    public DataState check(String deadId, long maxDbSize) {
+    public DataState check(String deadMemberId, long maxDbSize) {
         if (directory.isEmpty()) {
             return new DataState.Immovable(
                     UNKNOWN_DIRECTORY, "To see the detected settings, run: etcd-agent --check-config");
         }
         String plan;
         try {
-            plan = directory.get().plan(deadId, time.now()).stream()
+            plan = directory.get().plan(deadMemberId, time.now()).stream()
                     .map(rename -> rename.from() + " to " + rename.to())
                     .collect(Collectors.joining(", "));
         } catch (IOException e) {
@@ -74,11 +74,15 @@ public class MemberData {
             long snapshotFree = Files.getFileStore(stateDirectory).getUsableSpace();
             long dataFree = directory.get().usableSpace();
             // Volumes in the same storage pool are different devices but share their free space.
-            boolean shared = directory.get().isOnSameDevice(stateDirectory) || snapshotFree == dataFree;
+            boolean sharedStorage = directory.get().isOnSameDevice(stateDirectory) || snapshotFree == dataFree;
             // Add 25% because the database keeps growing during the recovery.
-            long needed = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (shared ? maxDbSize : 0);
+            long requiredBytes = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (sharedStorage ? maxDbSize : 0);
             return new DataState.Movable(
-                    plan.isEmpty() ? "no data" : plan, dataFree, needed, snapshotFree, maxDbSize + (MARGIN_BYTES >> 4));
+                    plan.isEmpty() ? "no data" : plan,
+                    dataFree,
+                    requiredBytes,
+                    snapshotFree,
+                    maxDbSize + (MARGIN_BYTES >> 4));
         } catch (IOException e) {
             return new DataState.Immovable(
                     "cannot determine the free disk space: " + e, "To check the disks, run: df -h");
@@ -90,17 +94,17 @@ public class MemberData {
      *
      * @return the directories that now hold the old data, or an empty list if there was none
      */
-    public List<Path> moveAside(String deadId, Instant timestamp) throws IOException {
+    public List<Path> moveAside(String deadMemberId, Instant timestamp) throws IOException {
         DataDirectory dataDirectory = directory.orElseThrow(() -> new IOException(UNKNOWN_DIRECTORY));
-        List<Rename> plan = dataDirectory.plan(deadId, timestamp);
+        List<Rename> plan = dataDirectory.plan(deadMemberId, timestamp);
         dataDirectory.moveAside(plan);
         return existingTargets(plan);
     }
 
     /** Returns the directories that {@link #moveAside} created for the member and timestamp. */
-    public List<Path> findMovedAside(String deadId, Instant timestamp) {
+    public List<Path> findMovedAside(String deadMemberId, Instant timestamp) {
         try {
-            return directory.isPresent() ? existingTargets(directory.get().plan(deadId, timestamp)) : List.of();
+            return directory.isPresent() ? existingTargets(directory.get().plan(deadMemberId, timestamp)) : List.of();
         } catch (IOException e) {
             return List.of();
         }
@@ -153,8 +157,8 @@ public class MemberData {
     }
 
     /**
-     * Deletes the partial snapshots of a crashed agent. Each operation uses its own file name, so they would never be
-     * overwritten.
+     * Deletes partial snapshots left behind by a crash. Each operation uses its own file name, so they would otherwise
+     * accumulate.
      */
     private static void deletePartialSnapshots(Path snapshots) throws IOException {
         try (DirectoryStream<Path> files = Files.newDirectoryStream(snapshots, "*.part")) {

@@ -127,8 +127,8 @@ final class MemberReplacement {
             run.advanceDurably(Phase.REMOVE, "removing the dead member from the cluster");
             run.takeOverRecord();
         } catch (OperationStoreException | CoordinationException e) {
-            // The write may have succeeded anyway. If not, crash recovery finds that nothing was changed.
-            return unfinished("Cannot save the replacement plan: " + e.getMessage());
+            // The write may have succeeded despite the error. Otherwise crash recovery finds nothing to undo.
+            return unfinishedResult("Cannot save the replacement plan: " + e.getMessage());
         }
         return resume();
     }
@@ -138,8 +138,8 @@ final class MemberReplacement {
         try {
             startOverIfRemoved();
             if (isBefore(Phase.START)) {
-                // From the start phase on, only MemberStart arms the timer: an agent that cannot start etcd must let it
-                // elapse rather than postpone it with every attempt.
+                // From the start phase on, only MemberStart arms the timer. If the agent cannot start etcd, the timer
+                // must fire instead of being postponed by every attempt.
                 run.timerRenewal().arm();
             }
             if (isBefore(Phase.ADD) && !hasNewMemberStarted()) {
@@ -154,19 +154,19 @@ final class MemberReplacement {
                 }
             }
             if (isBefore(Phase.VERIFY)) {
-                // Rewritten because the member list may have changed.
+                // Write the settings again, because the member list may have changed.
                 writeJoinSettings();
                 run.advance(Phase.START, "starting etcd without data");
-                MemberStart member = lifecycle.newStart(run);
-                member.startIfNotRunning();
-                awaitCaughtUp(member);
+                MemberStart memberStart = lifecycle.newStart(run);
+                memberStart.startIfNotRunning();
+                awaitCaughtUp(memberStart);
                 if (!plan().staysLearner()) {
                     promote();
                 }
             }
             return verify();
         } catch (RetryLaterException e) {
-            return unfinished(String.valueOf(e.getMessage()));
+            return unfinishedResult(String.valueOf(e.getMessage()));
         }
     }
 
@@ -191,7 +191,7 @@ final class MemberReplacement {
         return PHASES.indexOf(run.checkpoint().phase()) < PHASES.indexOf(phase);
     }
 
-    private static OperationResult unfinished(String cause) {
+    private static OperationResult unfinishedResult(String cause) {
         return OperationResult.unfinished(Notice.of("Recovery is not finished.")
                 .withDetail(cause)
                 .withDetail("Other restarts are blocked while the agent retries.")
@@ -215,10 +215,10 @@ final class MemberReplacement {
      * the learner that a previous attempt added.
      */
     private boolean hasNewMemberStarted() throws RetryLaterException, InterruptedException {
-        Optional<Member> started = awaitContext().newMember(plan()).filter(Member::isStarted);
-        started.ifPresent(member -> run.reportProgress(
+        Optional<Member> startedMember = awaitContext().newMember(plan()).filter(Member::isStarted);
+        startedMember.ifPresent(member -> run.reportProgress(
                 member.label() + " has already replaced the dead member, so its data is left in place"));
-        return started.isPresent();
+        return startedMember.isPresent();
     }
 
     private void advanceDurably(Phase phase, String message) throws RetryLaterException {
@@ -239,11 +239,12 @@ final class MemberReplacement {
             throw new RetryLaterException("Cannot stop etcd", e);
         }
         retry("remove the dead member", () -> {
-            Optional<Member> dead = awaitContext().memberToRemove(plan);
-            if (dead.isPresent()) {
+            Optional<Member> deadMember = awaitContext().memberToRemove(plan);
+            if (deadMember.isPresent()) {
                 etcd.call(
                         CALL_TIMEOUT,
-                        (member, timeout) -> member.removeMember(dead.get().id(), timeout));
+                        (member, timeout) ->
+                                member.removeMember(deadMember.get().id(), timeout));
             }
         });
     }
@@ -260,24 +261,25 @@ final class MemberReplacement {
     private void moveDataAside() throws RetryLaterException {
         advanceDurably(Phase.MOVE_ASIDE, "moving the old data aside");
         // Data that exists after a previous move was written by an etcd that started in the meantime.
-        boolean recreated = !oldData().isEmpty() && memberData.sizeBytes() > 0;
+        boolean recreated = !oldDataPaths().isEmpty() && memberData.sizeBytes() > 0;
         try {
-            List<Path> moved = memberData.moveAside(
+            List<Path> movedPaths = memberData.moveAside(
                     run.checkpoint().memberId(), recreated ? OperationRun.nowInSeconds(run.time()) : startedAt());
             run.reportProgress(
-                    moved.isEmpty()
+                    movedPaths.isEmpty()
                             ? "no data to move aside"
                             : "moved the old data to "
-                                    + moved.stream().map(Path::toString).collect(Collectors.joining(", ")));
+                                    + movedPaths.stream().map(Path::toString).collect(Collectors.joining(", ")));
         } catch (IOException e) {
             throw new RetryLaterException("Cannot move the old data aside", e);
         }
     }
 
     /**
-     * Returns the directories with the old data, which are named after the dead member and the start of the operation.
+     * Returns the directories with the old data. Their names contain the dead member's ID and the operation's start
+     * time.
      */
-    private List<Path> oldData() {
+    private List<Path> oldDataPaths() {
         return memberData.findMovedAside(run.checkpoint().memberId(), startedAt());
     }
 
@@ -293,15 +295,16 @@ final class MemberReplacement {
         advanceDurably(Phase.ADD, "adding this node to the cluster");
         retry("add the new member", () -> {
             ReplacementContext context = awaitContext();
-            Optional<Member> existing = context.newMember(plan());
-            Member added;
-            if (existing.isPresent()) {
-                added = existing.get();
+            Optional<Member> existingMember = context.newMember(plan());
+            Member addedMember;
+            if (existingMember.isPresent()) {
+                addedMember = existingMember.get();
             } else {
-                List<URI> urls = context.configured().peerUrls();
+                List<URI> urls = context.configuredMember().peerUrls();
                 boolean asLearner = context.supportsLearners();
                 try {
-                    added = etcd.call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
+                    addedMember =
+                            etcd.call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
                 } catch (EtcdException e) {
                     downVoters.addAll(awaitContext().votersBlockingAdd(plan()));
                     if (downVoters.isEmpty()) {
@@ -310,10 +313,11 @@ final class MemberReplacement {
                     return;
                 }
             }
-            setPlan(plan().withAdded(added.id().hex()));
-            run.switchToMember(added.id());
+            setPlan(plan().withAdded(addedMember.id().hex()));
+            run.switchToMember(addedMember.id());
             advanceDurably(
-                    Phase.ADD, "added " + run.node().label() + (added.learner() ? " as a learner" : " as a voter"));
+                    Phase.ADD,
+                    "added " + run.node().label() + (addedMember.learner() ? " as a learner" : " as a voter"));
         });
         return downVoters;
     }
@@ -346,7 +350,7 @@ final class MemberReplacement {
     // ---- start the new member ----
 
     /** Waits until the new member has fully caught up. etcd itself would allow the promotion at 90% of the log. */
-    private void awaitCaughtUp(MemberStart member) throws RetryLaterException, InterruptedException {
+    private void awaitCaughtUp(MemberStart memberStart) throws RetryLaterException, InterruptedException {
         run.advance(Phase.CATCH_UP, "waiting for the new member to catch up");
         CatchUp catchUp = new CatchUp(run.node().member());
         Deadline nextProgressReport = run.time().after(PROGRESS_INTERVAL);
@@ -357,7 +361,7 @@ final class MemberReplacement {
             if (progress.done()) {
                 return;
             }
-            member.ensureRunning();
+            memberStart.ensureRunning();
             if (progress.progressed()) {
                 deadline = newDeadline();
             }
@@ -400,7 +404,7 @@ final class MemberReplacement {
         run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> failedGates = lifecycle.newStart(run).startAndAwaitHealthy(newDeadline());
         if (!failedGates.isEmpty()) {
-            return unfinished(run.node().label() + " has joined the cluster but is not healthy.")
+            return unfinishedResult(run.node().label() + " has joined the cluster but is not healthy.")
                     .withGates(failedGates);
         }
         if (!plan().staysLearner()) {
@@ -421,34 +425,36 @@ final class MemberReplacement {
     private OperationResult compareData() throws RetryLaterException, InterruptedException {
         run.advance(Phase.COMPARE, "comparing the data with another member");
         ComparisonResult result = compare();
-        Notice healthy = Notice.of(replacedMessage() + " and is healthy.");
+        Notice successNotice = Notice.of(replacedMessage() + " and is healthy.");
         if (result instanceof ComparisonResult.Equal equal) {
             return finish(
                     OperationState.SUCCEEDED,
-                    healthy.withDetail(
+                    successNotice.withDetail(
                             "Its data matches that of " + equal.peer() + " at revision " + equal.revision() + "."));
         }
-        MemberStart member = lifecycle.newStart(run);
+        MemberStart memberStart = lifecycle.newStart(run);
         if (result instanceof ComparisonResult.Inconclusive inconclusive) {
             // etcd may have crashed during the first full scan of its database file.
-            List<GateView> failedGates = member.startAndAwaitHealthy(newDeadline());
+            List<GateView> failedGates = memberStart.startAndAwaitHealthy(newDeadline());
             if (!failedGates.isEmpty()) {
-                return unfinished(run.node().label() + " is no longer healthy.").withGates(failedGates);
+                return unfinishedResult(run.node().label() + " is no longer healthy.")
+                        .withGates(failedGates);
             }
             return finish(
                     OperationState.SUCCEEDED,
-                    healthy.withDetail("Cannot compare its data with another member: " + inconclusive.reason())
+                    successNotice
+                            .withDetail("Cannot compare its data with another member: " + inconclusive.reason())
                             .withNext(COMPARE_HASHES));
         }
         String mismatch = ((ComparisonResult.Mismatch) result).message();
-        Notice waiting = Notice.of("Data mismatch. " + mismatch)
+        Notice mismatchNotice = Notice.of("Data mismatch. " + mismatch)
                 .withDetail("Restarts are blocked. Find the cause before restarting or removing any member.")
                 .withNext(COMPARE_HASHES)
                 .withNext("To accept the mismatch and allow restarts", "etcd-agentctl cancel " + run.id());
         awaitingAcknowledgement = true;
         while (!acknowledged) {
-            run.reportProgress(waiting.text());
-            member.ensureRunning();
+            run.reportProgress(mismatchNotice.text());
+            memberStart.ensureRunning();
             run.sleep(PROGRESS_INTERVAL);
         }
         return finish(
@@ -463,14 +469,14 @@ final class MemberReplacement {
      * attempts is as long as the previous attempt.
      */
     private ComparisonResult compare() throws RetryLaterException, InterruptedException {
-        MemberId member = run.node().member();
+        MemberId memberId = run.node().member();
         Deadline deadline = newDeadline();
         while (true) {
             long startNanos = run.time().nanos();
             ClusterView cluster = awaitContext().cluster();
             CompletableFuture<ComparisonResult> future = new CompletableFuture<>();
             run.callWithHeartbeat(
-                    "compare", () -> future.complete(DataComparison.compare(member, cluster, connections)));
+                    "compare", () -> future.complete(DataComparison.compare(memberId, cluster, connections)));
             ComparisonResult result = future.join();
             if (!(result instanceof ComparisonResult.Inconclusive inconclusive) || deadline.isExpired()) {
                 return result;
@@ -489,13 +495,13 @@ final class MemberReplacement {
     }
 
     private OperationResult finish(OperationState state, Notice outcome) {
-        List<Path> oldData = oldData();
-        Notice notice = outcome.withDetails(oldData.stream()
+        List<Path> oldDataPaths = oldDataPaths();
+        Notice notice = outcome.withDetails(oldDataPaths.stream()
                         .map(path -> "The old data is kept in " + path)
                         .toList())
                 .withDetail("A snapshot from before the recovery is kept in " + memberData.snapshotPath(run.id()));
-        if (!oldData.isEmpty()) {
-            notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldData));
+        if (!oldDataPaths.isEmpty()) {
+            notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths));
         }
         return run.finish(
                 "removing the join settings, the rescue timer and the disruption record",
@@ -509,7 +515,9 @@ final class MemberReplacement {
 
     // ---- retries ----
 
-    /** Repeats a step until it succeeds. If a response is lost, the next attempt sees whether the call took effect. */
+    /**
+     * Retries a step until it succeeds. If a response is lost, the next attempt detects whether the call took effect.
+     */
     private void retry(String action, Step step) throws RetryLaterException, InterruptedException {
         Optional<EtcdException> error = poller().poll(newDeadline(), () -> attempt(step), Optional::isEmpty);
         if (error.isPresent()) {
@@ -528,7 +536,7 @@ final class MemberReplacement {
         }
     }
 
-    /** Waits for a member list that a quorum has confirmed. */
+    /** Waits for a quorum-confirmed member list and returns the resulting context. */
     private ReplacementContext awaitContext() throws RetryLaterException, InterruptedException {
         return poller().pollUntilPresent(newDeadline(), this::observeContext)
                 .orElseThrow(() -> new RetryLaterException("Cannot read the member list through a quorum."));
@@ -536,9 +544,9 @@ final class MemberReplacement {
 
     private Optional<ReplacementContext> observeContext() {
         ClusterView cluster = observer.observeCluster();
-        Optional<ConfiguredMember> configured = localEtcd.configuredMember();
-        return configured.isPresent() && cluster.members().isPresent() && !cluster.isListStale()
-                ? Optional.of(new ReplacementContext(configured.get(), cluster))
+        Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
+        return configuredMember.isPresent() && cluster.members().isPresent() && !cluster.isListStale()
+                ? Optional.of(new ReplacementContext(configuredMember.get(), cluster))
                 : Optional.empty();
     }
 

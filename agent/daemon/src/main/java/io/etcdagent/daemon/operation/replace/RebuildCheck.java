@@ -85,7 +85,7 @@ public final class RebuildCheck {
     private final EtcdConnections connections;
     private final RestoredData restoredData;
     private final OtherClusters otherClusters;
-    private final Function<ClusterId, HighWater> highWaters;
+    private final Function<ClusterId, HighWater> highWaterLookup;
     private final String probeKey;
 
     RebuildCheck(
@@ -94,14 +94,14 @@ public final class RebuildCheck {
             EtcdConnections connections,
             RestoredData restoredData,
             OtherClusters otherClusters,
-            Function<ClusterId, HighWater> highWaters,
+            Function<ClusterId, HighWater> highWaterLookup,
             String probeKey) {
         this.localEtcd = localEtcd;
         this.observer = observer;
         this.connections = connections;
         this.restoredData = restoredData;
         this.otherClusters = otherClusters;
-        this.highWaters = highWaters;
+        this.highWaterLookup = highWaterLookup;
         this.probeKey = probeKey;
     }
 
@@ -117,10 +117,10 @@ public final class RebuildCheck {
         ClusterView cluster = observation.cluster();
         Map<URI, MemberList> conflictingClusters = otherClusters.scan();
         HighWater highWater = cluster.members()
-                .map(list -> highWaters.apply(list.clusterId()))
+                .map(list -> highWaterLookup.apply(list.clusterId()))
                 .orElse(HighWater.NONE);
         List<Peer> peers = peers(cluster);
-        PreStopState local = preStopState.orElseGet(() -> capturePreStopState(observation));
+        PreStopState localState = preStopState.orElseGet(() -> capturePreStopState(observation));
         DataSource source = restoredData.source(backup);
         DataSource localData = backup.isPresent() ? restoredData.source(Optional.empty()) : source;
         Set<String> memberIds = cluster.members()
@@ -132,9 +132,9 @@ public final class RebuildCheck {
         // Entries that change no key do not advance the consistent index. If the revisions are equal, the source also
         // covers everything that the member has applied.
         long sourceIndex = source.index();
-        long clusterIndex = Math.max(Math.max(highWater.index(), cluster.maxCommitIndex()), local.appliedIndex());
-        if (sameCluster && local.revision() == source.revision()) {
-            sourceIndex = Math.max(sourceIndex, local.appliedIndex());
+        long clusterIndex = Math.max(Math.max(highWater.index(), cluster.maxCommitIndex()), localState.appliedIndex());
+        if (sameCluster && localState.revision() == source.revision()) {
+            sourceIndex = Math.max(sourceIndex, localState.appliedIndex());
         }
         WalState walState = new WalState.NotUsed();
         if (localData.isReadable() && (backup.isEmpty() || belongsToCluster(localData, memberIds))) {
@@ -144,18 +144,18 @@ public final class RebuildCheck {
                     clusterIndex = Math.max(clusterIndex, Math.max(wal.commitIndex(), localData.index()));
                 }
                 if (backup.isEmpty()) {
-                    long committed = Math.max(sourceIndex, wal.commitIndex());
+                    long committedIndex = Math.max(sourceIndex, wal.commitIndex());
                     walState = new WalState.Backlog(
-                            wal.count(sourceIndex, committed), wal.count(committed, wal.lastIndex()));
+                            wal.count(sourceIndex, committedIndex), wal.count(committedIndex, wal.lastIndex()));
                     // The wal-applied gate covers the entries up to this index.
-                    sourceIndex = committed;
+                    sourceIndex = committedIndex;
                 }
                 sourceIndex = wal.lastUnchangedIndex(sourceIndex, highWater.term());
             } catch (IOException e) {
                 walState = backup.isEmpty() ? new WalState.Unreadable(RestoredData.describe(e)) : walState;
             }
         }
-        long localRevision = Math.max(local.revision(), localData.revision());
+        long localRevision = Math.max(localState.revision(), localData.revision());
         return new RebuildEvidence(
                 new RebuildContext(
                         observation,
@@ -163,7 +163,7 @@ public final class RebuildCheck {
                                 ? Optional.empty()
                                 : Optional.of(OtherClusters.describe(conflictingClusters)),
                         peers,
-                        new LocalState(local.aliveVoter(), positive(localRevision)),
+                        new LocalState(localState.aliveVoter(), toOptionalRevision(localRevision)),
                         source,
                         new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
                         walState,
@@ -171,7 +171,7 @@ public final class RebuildCheck {
                         new Confirmation(
                                 clusterName(cluster), Optional.ofNullable(parameters.cluster()), parameters.dryRun()),
                         localEtcd.unit().manualCommands()),
-                local);
+                localState);
     }
 
     /** Compares member IDs, which a rebuild always changes, because a database file contains no cluster ID. */
@@ -221,7 +221,7 @@ public final class RebuildCheck {
                         peer.status()
                                 .map(status -> OptionalLong.of(status.raftIndex()))
                                 .orElse(OptionalLong.empty()),
-                        positive(revision(peer))))
+                        toOptionalRevision(revision(peer))))
                 .toList();
     }
 
@@ -251,12 +251,12 @@ public final class RebuildCheck {
                     .map(KeyPage::revision)
                     .orElse(0L);
         } catch (EtcdException e) {
-            // Authentication needs a quorum. The member's commit index is still compared.
+            // Authentication fails without a quorum. The gates can still compare the member's commit index.
             return 0;
         }
     }
 
-    private static OptionalLong positive(long revision) {
+    private static OptionalLong toOptionalRevision(long revision) {
         return revision > 0 ? OptionalLong.of(revision) : OptionalLong.empty();
     }
 }

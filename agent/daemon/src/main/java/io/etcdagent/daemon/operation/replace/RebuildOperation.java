@@ -132,11 +132,11 @@ final class RebuildOperation extends Operation {
             }
             return result;
         } catch (UnitException | IOException | OperationStoreException e) {
-            return unfinished(RestoredData.describe(e));
+            return unfinishedResult(RestoredData.describe(e));
         }
     }
 
-    private static OperationResult unfinished(String cause) {
+    private static OperationResult unfinishedResult(String cause) {
         return OperationResult.unfinished(
                 Notice.of("Rebuild is not finished. The agent keeps retrying.").withDetail(cause));
     }
@@ -246,9 +246,9 @@ final class RebuildOperation extends Operation {
         }
     }
 
-    private RebuildEvidence requireGates(RebuildParameters requested, Optional<PreStopState> preStopState)
+    private RebuildEvidence requireGates(RebuildParameters rebuildParameters, Optional<PreStopState> preStopState)
             throws OperationAbortedException, InterruptedException {
-        RebuildEvidence evidence = collectEvidence(requested, preStopState);
+        RebuildEvidence evidence = collectEvidence(rebuildParameters, preStopState);
         List<GateView> failedGates = Gate.failed(checkGates(evidence));
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);
@@ -256,12 +256,13 @@ final class RebuildOperation extends Operation {
         return evidence;
     }
 
-    private RebuildEvidence collectEvidence(RebuildParameters requested, Optional<PreStopState> preStopState)
+    private RebuildEvidence collectEvidence(RebuildParameters rebuildParameters, Optional<PreStopState> preStopState)
             throws InterruptedException {
         CompletableFuture<RebuildEvidence> evidence = new CompletableFuture<>();
         run.callWithHeartbeat(
                 "check",
-                () -> evidence.complete(check.collect(requested, preStopState, Optional.ofNullable(corruption))));
+                () -> evidence.complete(
+                        check.collect(rebuildParameters, preStopState, Optional.ofNullable(corruption))));
         return evidence.join();
     }
 
@@ -288,14 +289,14 @@ final class RebuildOperation extends Operation {
             run.advanceDurably(Phase.START, "starting etcd as the only member of a new cluster");
         }
         lifecycle.starter().startOrFail();
-        // Renew the timer only after the start: an agent that cannot start etcd must let it elapse.
+        // Renew the timer only after a successful start, so that it fires if the agent cannot start etcd.
         run.timerRenewal().ensureStarted();
         Deadline deadline = run.time().after(lifecycle.verifyTimeout());
-        joinNewCluster(deadline);
+        switchToNewCluster(deadline);
         run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> failedGates = lifecycle.newStart(run).startAndAwaitHealthy(deadline);
         if (!failedGates.isEmpty()) {
-            return unfinished(run.node().label() + " has formed a new cluster but is not healthy yet.")
+            return unfinishedResult(run.node().label() + " has formed a new cluster but is not healthy yet.")
                     .withGates(failedGates);
         }
         Map<URI, MemberList> conflictingClusters = otherClusters.scan();
@@ -351,8 +352,8 @@ final class RebuildOperation extends Operation {
     }
 
     /**
-     * Writes the record on a best-effort basis. If that fails, for example under a restored NOSPACE alarm, joining
-     * nodes merely cannot determine whether their data is newer.
+     * Writes the rebuild record on a best-effort basis. If the write fails, for example because of a restored NOSPACE
+     * alarm, the only effect is that joining nodes cannot determine whether their data is newer.
      */
     private void writeRebuildRecord(RebuildManifest manifest) {
         RebuildRecord record =
@@ -371,15 +372,15 @@ final class RebuildOperation extends Operation {
     }
 
     /** Waits until etcd serves reads, then switches this agent to the new cluster. */
-    private void joinNewCluster(Deadline deadline) throws IOException, InterruptedException {
+    private void switchToNewCluster(Deadline deadline) throws IOException, InterruptedException {
         Optional<EtcdException> error =
-                run.poller(POLL_INTERVAL).poll(deadline, this::tryJoinNewCluster, Optional::isEmpty);
+                run.poller(POLL_INTERVAL).poll(deadline, this::trySwitchToNewCluster, Optional::isEmpty);
         if (error.isPresent()) {
             throw new IOException("etcd is not serving reads: " + error.get().getMessage(), error.get());
         }
     }
 
-    private Optional<EtcdException> tryJoinNewCluster() {
+    private Optional<EtcdException> trySwitchToNewCluster() {
         try {
             EtcdConnection member = localEtcd.connection();
             member.linearizableRead(CALL_TIMEOUT);
@@ -396,14 +397,14 @@ final class RebuildOperation extends Operation {
      * Removes a disruption record of the old cluster that was restored with the data. No other agent would remove it.
      */
     private void removeOldRecord() throws CoordinationException {
-        Optional<DisruptionRecord.StoredDisruption> stale = coordination
+        Optional<DisruptionRecord.StoredDisruption> staleRecord = coordination
                 .record()
                 .read()
                 .filter(stored -> !stored.disruption()
                         .clusterId()
                         .equals(run.node().cluster().hex()));
-        if (stale.isPresent()) {
-            coordination.record().clear(stale.get().token());
+        if (staleRecord.isPresent()) {
+            coordination.record().clear(staleRecord.get().token());
         }
     }
 

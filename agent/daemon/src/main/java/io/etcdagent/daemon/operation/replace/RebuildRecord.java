@@ -4,8 +4,7 @@ import io.avaje.jsonb.Json;
 
 /**
  * Describes the source of a rebuild. Stored in the new cluster, so that a joining node can determine whether its local
- * data is
- * newer.
+ * data is newer.
  *
  * @param clusterId the hexadecimal ID of the new cluster, needed because a backup can carry the record into later
  *     clusters

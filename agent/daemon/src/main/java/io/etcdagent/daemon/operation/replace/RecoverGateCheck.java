@@ -35,9 +35,9 @@ final class RecoverGateCheck implements OperationGates {
     private final ClusterObserver observer;
     private final GateCheck stopGates;
     private final MemberData memberData;
-    private final RebuiltCluster rebuiltCluster;
+    private final RebuildDetector rebuildDetector;
 
-    /** Diagnosed only once under the lock, because stopping etcd would change the diagnosis. */
+    /** Cached after the first diagnosis under the lock, because stopping etcd would change the result. */
     private @Nullable FailureCause failureCause;
 
     RecoverGateCheck(
@@ -45,12 +45,12 @@ final class RecoverGateCheck implements OperationGates {
             ClusterObserver observer,
             GateCheck stopGates,
             MemberData memberData,
-            RebuiltCluster rebuiltCluster) {
+            RebuildDetector rebuildDetector) {
         this.localEtcd = localEtcd;
         this.observer = observer;
         this.stopGates = stopGates;
         this.memberData = memberData;
-        this.rebuiltCluster = rebuiltCluster;
+        this.rebuildDetector = rebuildDetector;
     }
 
     /** Sets the cause that {@link #evaluateUnderLock} uses instead of a diagnosis. */
@@ -85,14 +85,14 @@ final class RecoverGateCheck implements OperationGates {
      * Evaluates the gates in a rebuilt cluster that the agent has not switched to yet. That cluster's lock and
      * disruption record are checked after the switch.
      */
-    List<GateView> beforeJoining(OperationRequest request, ClusterView rebuilt, FailureCause cause) {
-        HealthObservation local = observer.observe();
-        if (local.unit().isPresent() && !local.unit().get().isDown()) {
+    List<GateView> evaluateBeforeJoining(OperationRequest request, ClusterView rebuiltView, FailureCause cause) {
+        HealthObservation localObservation = observer.observe();
+        if (localObservation.unit().isPresent() && !localObservation.unit().get().isDown()) {
             return List.of(RecoverGates.oldClusterStillRunning(
                     localEtcd.unit().manualCommands().unit()));
         }
-        HealthObservation observation =
-                new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.observedAt());
+        HealthObservation observation = new HealthObservation(
+                rebuiltView, localObservation.unit(), localObservation.unitFailure(), localObservation.observedAt());
         return evaluate(request, observation, new LockState.Free(), new RecordState.None(), cause);
     }
 
@@ -138,8 +138,8 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     private FailureCause diagnose(HealthObservation observation) {
-        if (rebuiltCluster.isLocalNodeExcluded(observation.cluster())) {
-            return rebuiltCluster.failureCause(observation.cluster());
+        if (rebuildDetector.isLocalNodeExcluded(observation.cluster())) {
+            return rebuildDetector.failureCause(observation.cluster());
         }
         DiagnosisReport report = localEtcd.diagnose(observation);
         return report.findings().isEmpty()
@@ -148,7 +148,6 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     private static FailureCause toFailureCause(FindingView finding) {
-
         return switch (finding.recovery()) {
             case RECOMMENDED -> new FailureCause.Recoverable(finding.id(), finding.diagnosis());
             case OPERATOR_DECISION ->

@@ -61,7 +61,7 @@ final class RecoverOperation extends Operation {
     private final MemberReplacement replacement;
     private final MemberData memberData;
     private final OtherClusters otherClusters;
-    private final RebuiltCluster rebuiltCluster;
+    private final RebuildDetector rebuildDetector;
 
     RecoverOperation(
             OperationRun run,
@@ -74,7 +74,7 @@ final class RecoverOperation extends Operation {
             MemberReplacement replacement,
             MemberData memberData,
             OtherClusters otherClusters,
-            RebuiltCluster rebuiltCluster) {
+            RebuildDetector rebuildDetector) {
         super(run);
         this.localEtcd = localEtcd;
         this.observer = observer;
@@ -85,7 +85,7 @@ final class RecoverOperation extends Operation {
         this.replacement = replacement;
         this.memberData = memberData;
         this.otherClusters = otherClusters;
-        this.rebuiltCluster = rebuiltCluster;
+        this.rebuildDetector = rebuildDetector;
     }
 
     @Override
@@ -104,8 +104,8 @@ final class RecoverOperation extends Operation {
             stop.acquireLock();
             stop.awaitGates();
             ClusterView cluster = observer.observeCluster();
-            Optional<String> warning = previousCluster.isPresent() || rebuiltCluster.isLocalNodeExcluded(cluster)
-                    ? rebuiltCluster.newerDataWarning(cluster)
+            Optional<String> warning = previousCluster.isPresent() || rebuildDetector.isLocalNodeExcluded(cluster)
+                    ? rebuildDetector.newerDataWarning(cluster)
                     : Optional.empty();
             warning.ifPresent(run::reportProgress);
             takeSnapshot();
@@ -127,7 +127,7 @@ final class RecoverOperation extends Operation {
             OperationResult result = procedure.undo(run, e);
             stop.releaseLock();
             if (!result.unfinished()) {
-                // An unfinished undo stays in the rebuilt cluster, where crash recovery must still remove the record.
+                // If the undo is unfinished, stay in the rebuilt cluster so that crash recovery can remove the record.
                 previousCluster.ifPresent(otherClusters::switchTo);
             }
             return result;
@@ -144,22 +144,22 @@ final class RecoverOperation extends Operation {
      * @return the cluster to switch back to if the recovery is undone, or empty if the agent did not switch
      */
     private Optional<MemberList> followRebuiltCluster() throws OperationAbortedException {
-        Optional<MemberList> rebuilt = otherClusters.findRebuiltCluster();
-        if (rebuilt.isEmpty()) {
+        Optional<MemberList> rebuiltMembers = otherClusters.findRebuiltCluster();
+        if (rebuiltMembers.isEmpty()) {
             return Optional.empty();
         }
-        ClusterView preview = otherClusters.preview(rebuilt.get());
-        FailureCause cause = rebuiltCluster.failureCause(preview);
-        List<GateView> failedGates = Gate.failed(gateCheck.beforeJoining(run.request(), preview, cause));
+        ClusterView preview = otherClusters.preview(rebuiltMembers.get());
+        FailureCause cause = rebuildDetector.failureCause(preview);
+        List<GateView> failedGates = Gate.failed(gateCheck.evaluateBeforeJoining(run.request(), preview, cause));
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);
         }
-        Optional<MemberList> previous = observer.observeCluster().members();
+        Optional<MemberList> previousMembers = observer.observeCluster().members();
         gateCheck.setFailureCause(cause);
-        run.reportProgress("joining cluster " + rebuilt.get().clusterId().hex());
-        otherClusters.switchTo(rebuilt.get());
+        run.reportProgress("joining cluster " + rebuiltMembers.get().clusterId().hex());
+        otherClusters.switchTo(rebuiltMembers.get());
         procedure.localNode().ifPresent(node -> run.setMember(node.cluster(), node.member()));
-        return previous;
+        return previousMembers;
     }
 
     /** Takes a snapshot of a healthy voter, preferring a follower to spare the leader. */
@@ -185,17 +185,17 @@ final class RecoverOperation extends Operation {
      * Writes the disruption record. An existing record of this member is left unchanged until the point of no return.
      */
     private void writeOrReuseRecord() throws OperationAbortedException {
-        Optional<Disruption> existing;
+        Optional<Disruption> existingRecord;
         try {
-            existing = run.findRecord();
+            existingRecord = run.findRecord();
         } catch (CoordinationException e) {
             throw OperationAbortedException.failed(e);
         }
-        if (existing.isPresent()) {
+        if (existingRecord.isPresent()) {
             run.enterPhase(
                     Phase.RECORD,
                     "reusing the disruption record of this member: "
-                            + existing.get().describe());
+                            + existingRecord.get().describe());
         } else {
             stop.writeRecord();
         }
@@ -211,11 +211,11 @@ final class RecoverOperation extends Operation {
 
     private ReplacementPlan plan() throws OperationAbortedException {
         ClusterView cluster = observer.observeCluster();
-        Optional<ConfiguredMember> configured = localEtcd.configuredMember();
-        if (configured.isEmpty() || cluster.members().isEmpty()) {
+        Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
+        if (configuredMember.isEmpty() || cluster.members().isEmpty()) {
             throw OperationAbortedException.failed("Cannot determine which member to replace.");
         }
-        return new ReplacementContext(configured.get(), cluster).plan();
+        return new ReplacementContext(configuredMember.get(), cluster).plan();
     }
 
     // ---- resuming ----
@@ -234,15 +234,15 @@ final class RecoverOperation extends Operation {
                 stop.restoreRecord();
             }
         } catch (CoordinationException | OperationAbortedException e) {
-            return waiting("Cannot restore the disruption record: " + e.getMessage());
+            return unfinishedResult("Cannot restore the disruption record: " + e.getMessage());
         }
-        Optional<OperationResult> blocked = phase == Phase.REMOVE ? recheckRemoval() : Optional.empty();
-        return blocked.isPresent() ? blocked.get() : replacement.resume();
+        Optional<OperationResult> blockedResult = phase == Phase.REMOVE ? recheckRemoval() : Optional.empty();
+        return blockedResult.isPresent() ? blockedResult.get() : replacement.resume();
     }
 
     /**
-     * Checks again whether the dead member can be removed. It may have been repaired manually since the decision, or
-     * another member may have become unhealthy. Nothing is lost by keeping it in the member list.
+     * Checks again whether the dead member can be removed. It may have been repaired manually in the meantime, or
+     * another member may have become unhealthy. Postponing the removal is safe.
      *
      * @return the result of this attempt, or empty if the recovery can continue
      */
@@ -250,15 +250,15 @@ final class RecoverOperation extends Operation {
         ClusterView cluster = observer.observeCluster();
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             // An unconfirmed list could wrongly suggest that the member was already removed.
-            return Optional.of(waiting("Cannot read the member list through a quorum."));
+            return Optional.of(unfinishedResult("Cannot read the member list through a quorum."));
         }
-        Optional<Member> dead = replacement.plan().removed().flatMap(cluster::find);
-        if (dead.isEmpty()) {
+        Optional<Member> deadMember = replacement.plan().removed().flatMap(cluster::find);
+        if (deadMember.isEmpty()) {
             return Optional.empty();
         }
-        String label = dead.get().label();
+        String label = deadMember.get().label();
         // Applies even to a member that was rolled back, because its original disk may have been reattached.
-        if (cluster.isServing(dead.get())) {
+        if (cluster.isServing(deadMember.get())) {
             OperationResult result = OperationResult.of(
                     OperationState.FAILED,
                     "Recovery abandoned: " + label + " was started externally and is healthy again.");
@@ -274,11 +274,11 @@ final class RecoverOperation extends Operation {
                 .toList();
         return failedGates.isEmpty()
                 ? Optional.empty()
-                : Optional.of(waiting("Cannot remove " + label + " until the gates pass.")
+                : Optional.of(unfinishedResult("Cannot remove " + label + " until the gates pass.")
                         .withGates(failedGates));
     }
 
-    private static OperationResult waiting(String cause) {
+    private static OperationResult unfinishedResult(String cause) {
         return OperationResult.unfinished(
                 Notice.of("Recovery is not finished. The agent keeps retrying.").withDetail(cause));
     }
@@ -289,21 +289,21 @@ final class RecoverOperation extends Operation {
     @Override
     protected OperationResult dryRun() {
         enterDryRun();
-        Optional<MemberList> rebuilt = otherClusters.findRebuiltCluster();
+        Optional<MemberList> rebuiltMembers = otherClusters.findRebuiltCluster();
         List<GateView> gates;
         ClusterView cluster;
-        if (rebuilt.isPresent()) {
-            cluster = otherClusters.preview(rebuilt.get());
+        if (rebuiltMembers.isPresent()) {
+            cluster = otherClusters.preview(rebuiltMembers.get());
             run.reportProgress("would join the rebuilt cluster "
-                    + rebuilt.get().clusterId().hex());
-            gates = gateCheck.beforeJoining(run.request(), cluster, rebuiltCluster.failureCause(cluster));
+                    + rebuiltMembers.get().clusterId().hex());
+            gates = gateCheck.evaluateBeforeJoining(run.request(), cluster, rebuildDetector.failureCause(cluster));
         } else {
             gates = gateCheck.dryRun(run.request());
             cluster = observer.observeCluster();
         }
-        Optional<ConfiguredMember> configured = localEtcd.configuredMember();
-        if (configured.isPresent() && cluster.members().isPresent()) {
-            reportPlan(new ReplacementContext(configured.get(), cluster));
+        Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
+        if (configuredMember.isPresent() && cluster.members().isPresent()) {
+            reportPlan(new ReplacementContext(configuredMember.get(), cluster));
         }
         return dryRunResult(gates);
     }
@@ -312,18 +312,19 @@ final class RecoverOperation extends Operation {
         OperationEvents events = run.events();
         ReplacementPlan plan = context.plan();
         plan.removed()
-                .ifPresent(dead -> events.enterPhase(
-                        Phase.REMOVE, "would remove member " + dead.hex() + " from the cluster (irreversible)"));
+                .ifPresent(deadId -> events.enterPhase(
+                        Phase.REMOVE, "would remove member " + deadId.hex() + " from the cluster (irreversible)"));
         events.enterPhase(Phase.MOVE_ASIDE, "would move the old data aside without deleting it");
         events.enterPhase(
                 Phase.ADD,
                 plan.added()
                         .map(memberId ->
                                 "would join as member " + memberId.hex() + ", which was added but never joined")
-                        .orElseGet(() -> "would add " + context.configured().name() + " as a new "
-                                + (context.supportsLearners()
-                                        ? "learner"
-                                        : "voter, because this etcd version does not support learners")));
+                        .orElseGet(
+                                () -> "would add " + context.configuredMember().name() + " as a new "
+                                        + (context.supportsLearners()
+                                                ? "learner"
+                                                : "voter, because this etcd version does not support learners")));
         List<Member> downVoters = context.votersBlockingAdd(plan);
         if (!downVoters.isEmpty()) {
             events.reportProgress("etcd before 3.5.30 and 3.6.11 does not add a member while a voter is down,"

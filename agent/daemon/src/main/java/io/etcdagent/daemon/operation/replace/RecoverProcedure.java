@@ -40,7 +40,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
     private final EtcdFailover etcd;
     private final MemberData memberData;
     private final OtherClusters otherClusters;
-    private final RebuiltCluster rebuiltCluster;
+    private final RebuildDetector rebuildDetector;
 
     /**
      * Creates the procedure.
@@ -68,7 +68,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
         this.etcd = etcd;
         this.memberData = memberData;
         this.otherClusters = otherClusters;
-        this.rebuiltCluster = new RebuiltCluster(localEtcd, connections, restoredData, keys.rebuild());
+        this.rebuildDetector = new RebuildDetector(localEtcd, connections, restoredData, keys.rebuild());
     }
 
     @Override
@@ -100,11 +100,11 @@ public final class RecoverProcedure extends ReplacementProcedure {
                 new MemberReplacement(run, localEtcd, observer, connections, lifecycle, etcd, memberData),
                 memberData,
                 otherClusters,
-                rebuiltCluster);
+                rebuildDetector);
     }
 
     private RecoverGateCheck newGateCheck() {
-        return new RecoverGateCheck(localEtcd, observer, stopGates, memberData, rebuiltCluster);
+        return new RecoverGateCheck(localEtcd, observer, stopGates, memberData, rebuildDetector);
     }
 
     @Override
@@ -124,14 +124,14 @@ public final class RecoverProcedure extends ReplacementProcedure {
                                     + memberData.snapshotPath(checkpoint.operationId()))
                             .withNext("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")));
         }
-        return suspension(checkpoint, cluster);
+        return checkSuspension(checkpoint, cluster);
     }
 
     /**
      * Returns what a suspended recovery is waiting for, or empty if it can continue. While suspended it must not take
      * the disruption record again, because the recovery of the other member needs the record.
      */
-    private Optional<PendingWork> suspension(OperationCheckpoint checkpoint, ClusterView cluster) {
+    private Optional<PendingWork> checkSuspension(OperationCheckpoint checkpoint, ClusterView cluster) {
         ReplacementPlan plan = checkpoint.replacement();
         if (checkpoint.phase() != Phase.ADD || plan == null) {
             return Optional.empty();

@@ -16,12 +16,12 @@ import java.util.stream.Stream;
 /**
  * The observed state on which a member replacement is planned and executed. Makes no remote calls.
  *
- * @param configured the local member according to etcd's settings
+ * @param configuredMember the local member according to etcd's settings
  * @param cluster the cluster as the other members report it
  */
-record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
+record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster) {
 
-    private static final EtcdVersion LEARNERS_SINCE = new EtcdVersion(3, 4, 0);
+    private static final EtcdVersion MIN_LEARNER_VERSION = new EtcdVersion(3, 4, 0);
 
     /**
      * Plans the replacement. A member list entry that was added but never started is reused if it is a learner, or if
@@ -52,11 +52,11 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
         return !versions.isEmpty()
                 && versions.stream()
                         .allMatch(
-                                version -> version.isPresent() && version.get().compareTo(LEARNERS_SINCE) >= 0);
+                                version -> version.isPresent() && version.get().compareTo(MIN_LEARNER_VERSION) >= 0);
     }
 
     private Optional<Member> entry() {
-        return cluster.members().flatMap(list -> configured.findIn(list).entry());
+        return cluster.members().flatMap(list -> configuredMember.findIn(list).entry());
     }
 
     /** Returns the member list entry with which this node joins, if it already exists. */
@@ -83,7 +83,7 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
         return plan.removed().flatMap(cluster::find);
     }
 
-    /** Returns whether the member that was added for this node has been removed again. */
+    /** Returns whether the member that was added for this node has since been removed. */
     boolean wasNewMemberRemoved(ReplacementPlan plan) {
         return cluster.members().isPresent()
                 && plan.added().isPresent()
@@ -97,17 +97,17 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
      */
     String initialCluster() {
         List<Member> peers = cluster.members().map(MemberList::members).orElse(List.of()).stream()
-                .filter(member -> member.peerUrls().stream().noneMatch(configured.peerUrls()::contains))
+                .filter(member -> member.peerUrls().stream().noneMatch(configuredMember.peerUrls()::contains))
                 .toList();
         Stream<String> peerEntries =
                 peers.stream().flatMap(member -> formatEntries(uniqueName(peers, member), member.peerUrls()));
-        return Stream.concat(peerEntries, formatEntries(configured.name(), configured.peerUrls()))
+        return Stream.concat(peerEntries, formatEntries(configuredMember.name(), configuredMember.peerUrls()))
                 .collect(Collectors.joining(","));
     }
 
     private String uniqueName(List<Member> peers, Member member) {
         boolean unique = member.isStarted()
-                && !member.name().equals(configured.name())
+                && !member.name().equals(configuredMember.name())
                 && peers.stream()
                                 .filter(peer -> peer.name().equals(member.name()))
                                 .count()

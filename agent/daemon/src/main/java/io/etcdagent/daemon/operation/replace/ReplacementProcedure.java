@@ -24,7 +24,7 @@ import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The behavior that recovery and rebuild have in common. */
+/** Base class for the recovery and rebuild procedures. */
 abstract class ReplacementProcedure implements ResumableProcedure {
 
     private static final Logger log = LoggerFactory.getLogger(ReplacementProcedure.class);
@@ -75,7 +75,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
             try {
                 localEtcd.unit().rescueTimer().disarm();
                 if (checkpoint.isCommittedReplacement()) {
-                    // Otherwise the join settings belong to a previous recovery, which still needs them.
+                    // Before the commit, any join settings belong to a previous recovery that still needs them.
                     localEtcd.unit().joinSettings().clear();
                 }
             } catch (UnitException e) {

@@ -45,9 +45,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Stages and installs the data of a new single-member cluster. etcd's restore tool creates it from the member's
- * database file or from a backup, in a staging directory. It then replaces the member's data, which is moved aside but
- * never deleted.
+ * Stages and installs the data of a new single-member cluster. etcd's restore tool writes the data to a staging
+ * directory, using the member's database file or a backup as the source. The staged data then replaces the member's
+ * data, which is moved aside but never deleted.
  */
 public final class RestoredData {
 
@@ -95,18 +95,18 @@ public final class RestoredData {
 
     private final Optional<LocalMember> member;
     private final Path backupDirectory;
-    private final List<Path> programDirectories;
+    private final List<Path> toolDirectories;
 
     /**
      * Creates an instance without accessing the disk.
      *
      * @param member etcd's settings, or empty if they are unavailable
-     * @param programDirectories the directories to search for the restore tool, in order of preference
+     * @param toolDirectories the directories to search for the restore tool, in order of preference
      */
-    public RestoredData(Optional<LocalMember> member, Path backupDirectory, List<Path> programDirectories) {
+    public RestoredData(Optional<LocalMember> member, Path backupDirectory, List<Path> toolDirectories) {
         this.member = member;
         this.backupDirectory = backupDirectory;
-        this.programDirectories = List.copyOf(programDirectories);
+        this.toolDirectories = List.copyOf(toolDirectories);
     }
 
     // ---- the source ----
@@ -153,13 +153,13 @@ public final class RestoredData {
                 files.add(walDirectory().resolve(segment));
             }
         }
-        List<String> stamps = new ArrayList<>();
+        List<String> entries = new ArrayList<>();
         for (Path file : files) {
             if (Files.exists(file)) {
-                stamps.add(file + " " + Files.size(file) + " " + Files.getLastModifiedTime(file));
+                entries.add(file + " " + Files.size(file) + " " + Files.getLastModifiedTime(file));
             }
         }
-        return stamps;
+        return entries;
     }
 
     /**
@@ -225,8 +225,8 @@ public final class RestoredData {
     private Optional<String> findBlocker(MvccStore.Info info) throws IOException {
         // Only etcd 3.6 and newer write a storage version, and their etcdctl cannot restore snapshots.
         boolean requiresEtcdutl = info.storageVersion().isPresent();
-        Optional<Path> program = findProgram();
-        if (program.isEmpty() || (requiresEtcdutl && !program.get().endsWith("etcdutl"))) {
+        Optional<Path> tool = findRestoreTool();
+        if (tool.isEmpty() || (requiresEtcdutl && !tool.get().endsWith("etcdutl"))) {
             return Optional.of("The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH."
                     + " Install it, or copy it to /usr/local/bin.");
         }
@@ -236,18 +236,19 @@ public final class RestoredData {
         } catch (IOException e) {
             return Optional.of("The old data cannot be moved aside: " + e.getMessage() + ".");
         }
-        long needed = info.fileBytes() + MemberData.MARGIN_BYTES;
-        long free = data.usableSpace();
-        return free >= needed || Files.exists(dataDirectory().resolve(STAGING_NAME))
+        long requiredBytes = info.fileBytes() + MemberData.MARGIN_BYTES;
+        long freeBytes = data.usableSpace();
+        return freeBytes >= requiredBytes || Files.exists(dataDirectory().resolve(STAGING_NAME))
                 ? Optional.empty()
-                : Optional.of("The restore needs " + FileSize.format(needed) + " in addition to the old data, but only "
-                        + FileSize.format(free) + " is free in " + dataDirectory() + ".");
+                : Optional.of("The restore needs " + FileSize.format(requiredBytes)
+                        + " in addition to the old data, but only " + FileSize.format(freeBytes) + " is free in "
+                        + dataDirectory() + ".");
     }
 
     /** Finds the restore tool. etcdutl was added in etcd 3.5 and is required since 3.6. */
-    private Optional<Path> findProgram() {
+    private Optional<Path> findRestoreTool() {
         return Stream.of("etcdutl", "etcdctl")
-                .flatMap(name -> programDirectories.stream().map(directory -> directory.resolve(name)))
+                .flatMap(name -> toolDirectories.stream().map(directory -> directory.resolve(name)))
                 .filter(Files::isExecutable)
                 .findFirst();
     }
@@ -301,8 +302,8 @@ public final class RestoredData {
     }
 
     private List<String> restoreCommand() throws IOException {
-        Path program = findProgram().orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
-        return new ArrayList<>(List.of("env", "ETCDCTL_API=3", program.toString(), "snapshot", "restore"));
+        Path tool = findRestoreTool().orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
+        return new ArrayList<>(List.of("env", "ETCDCTL_API=3", tool.toString(), "snapshot", "restore"));
     }
 
     /**

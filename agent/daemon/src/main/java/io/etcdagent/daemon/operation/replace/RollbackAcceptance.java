@@ -34,8 +34,8 @@ import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /**
- * Accepts, on behalf of all agents, a restore that was performed without them. This only resets their recorded history:
- * other running clusters are still detected and reported.
+ * Accepts a manual snapshot restore on behalf of all agents. This only resets their recorded history, so other running
+ * clusters are still detected and reported.
  */
 public record RollbackAcceptance(
         LocalEtcd localEtcd,
@@ -52,8 +52,8 @@ public record RollbackAcceptance(
             "Restore all members from the same snapshot, or stop etcd on the minority and try again.";
 
     /**
-     * Aborts the active rollout. A restore can revive a rollout that had ended, which only the rollback findings have
-     * blocked so far.
+     * Aborts the active rollout. A restore can revive a finished rollout, which would continue as soon as the rollback
+     * is accepted.
      */
     @FunctionalInterface
     public interface RolloutAborter {
@@ -68,41 +68,43 @@ public record RollbackAcceptance(
         // Observe twice: after a restart of etcd, the first observation only identifies the cluster at each address.
         observer.observeCluster();
         ClusterView cluster = observer.observeCluster();
-        MemberList restored = selectRestoredCluster(
+        MemberList restoredCluster = selectRestoredCluster(
                 cluster, force, localEtcd.unit().manualCommands().unit());
         boolean hasNewId = cluster.clusterMismatch().isPresent();
         try {
-            Map<Member, EtcdConnection> serving = servingVoters(restored, cluster);
-            if (serving.size() < restored.quorum()) {
-                throw notReady(
-                        "Only " + serving.size() + " of " + restored.voters().size() + " voters are serving reads.");
+            Map<Member, EtcdConnection> voterConnections = connectToServingVoters(restoredCluster, cluster);
+            if (voterConnections.size() < restoredCluster.quorum()) {
+                throw notReady("Only " + voterConnections.size() + " of "
+                        + restoredCluster.voters().size() + " voters are serving reads.");
             }
-            EtcdConnection etcd = serving.values().iterator().next();
-            requireSameRevision(serving);
+            EtcdConnection etcd = voterConnections.values().iterator().next();
+            requireSameRevision(voterConnections);
             long revision = etcd.revision(TIMEOUT);
-            requireSameData(serving, revision, force);
+            requireSameData(voterConnections, revision, force);
             // The agents already ignore a rollout from another cluster.
-            Optional<String> aborted = hasNewId ? Optional.empty() : rollouts.abortActive(requestedBy, reason);
+            Optional<String> abortedRolloutId = hasNewId ? Optional.empty() : rollouts.abortActive(requestedBy, reason);
             Acceptance acceptance = new Acceptance(
                     nextGeneration(etcd),
-                    restored.clusterId().hex(),
+                    restoredCluster.clusterId().hex(),
                     cluster.members().orElseThrow().clusterId().hex(),
-                    serving.keySet().stream().map(member -> member.id().hex()).toList(),
+                    voterConnections.keySet().stream()
+                            .map(member -> member.id().hex())
+                            .toList(),
                     requestedBy,
                     reason);
             etcd.commit(Transaction.begin().put(detector.acceptanceKey(), VersionedJson.write(acceptance)), TIMEOUT);
             if (hasNewId) {
-                otherClusters.switchTo(restored);
+                otherClusters.switchTo(restoredCluster);
             }
             detector.apply(acceptance);
             return new AcceptedRollback(
                     acceptance.clusterId(),
                     revision,
-                    restored.voters().stream()
-                            .filter(member -> !serving.containsKey(member))
+                    restoredCluster.voters().stream()
+                            .filter(member -> !voterConnections.containsKey(member))
                             .map(Member::name)
                             .toList(),
-                    aborted.orElse(null));
+                    abortedRolloutId.orElse(null));
         } catch (EtcdException e) {
             throw notReady(e.getMessage());
         }
@@ -125,35 +127,35 @@ public record RollbackAcceptance(
             return cluster.members().orElseThrow();
         }
         int quorum = cluster.members().orElseThrow().quorum();
-        List<Member> alive = previousVoters(cluster, liveness -> liveness == Liveness.ALIVE);
-        List<Member> possiblyAlive = previousVoters(cluster, liveness -> liveness != Liveness.DEAD);
-        if (alive.size() >= quorum || (possiblyAlive.size() >= quorum && !force)) {
-            throw refused("The previous cluster may still have a quorum on " + names(possiblyAlive)
+        List<Member> aliveVoters = previousVoters(cluster, liveness -> liveness == Liveness.ALIVE);
+        List<Member> possiblyAliveVoters = previousVoters(cluster, liveness -> liveness != Liveness.DEAD);
+        if (aliveVoters.size() >= quorum || (possiblyAliveVoters.size() >= quorum && !force)) {
+            throw refused("The previous cluster may still have a quorum on " + names(possiblyAliveVoters)
                     + ". Stop etcd there and try again."
-                    + (alive.size() >= quorum ? "" : " If those hosts are permanently lost, add --force."));
+                    + (aliveVoters.size() >= quorum ? "" : " If those hosts are permanently lost, add --force."));
         }
         return replacement.get().members();
     }
 
     /** Returns the voters of the previous cluster whose addresses do not serve the restored cluster. */
     private static List<Member> previousVoters(ClusterView cluster, Predicate<Liveness> liveness) {
-        List<URI> replaced =
+        List<URI> replacedEndpoints =
                 cluster.otherClusters().stream().map(OtherCluster::endpoint).toList();
         return cluster.observations().stream()
                 .filter(observation ->
-                        !observation.endpoint().map(replaced::contains).orElse(false))
+                        !observation.endpoint().map(replacedEndpoints::contains).orElse(false))
                 .filter(observation -> !observation.member().learner() && liveness.test(observation.liveness()))
                 .map(MemberObservation::member)
                 .toList();
     }
 
-    private Map<Member, EtcdConnection> servingVoters(MemberList restored, ClusterView cluster) {
-        Map<Member, EtcdConnection> serving = new LinkedHashMap<>();
+    private Map<Member, EtcdConnection> connectToServingVoters(MemberList restoredCluster, ClusterView cluster) {
+        Map<Member, EtcdConnection> voterConnections = new LinkedHashMap<>();
         MemberId localId = cluster.clusterMismatch()
                 .map(ClusterView.ClusterMismatch::member)
                 .or(cluster::localId)
                 .orElse(null);
-        for (Member member : restored.voters()) {
+        for (Member member : restoredCluster.voters()) {
             List<URI> urls = new ArrayList<>();
             if (member.id().equals(localId)) {
                 urls.add(localEtcd.endpoint());
@@ -161,18 +163,18 @@ public record RollbackAcceptance(
             urls.addAll(member.clientUrls());
             urls.stream()
                     .map(connections::get)
-                    .filter(connection -> isServing(connection, member, restored))
+                    .filter(connection -> isServing(connection, member, restoredCluster))
                     .findFirst()
-                    .ifPresent(connection -> serving.put(member, connection));
+                    .ifPresent(connection -> voterConnections.put(member, connection));
         }
-        return serving;
+        return voterConnections;
     }
 
-    private static boolean isServing(EtcdConnection connection, Member member, MemberList restored) {
+    private static boolean isServing(EtcdConnection connection, Member member, MemberList restoredCluster) {
         try {
             MemberStatus status = connection.status(PROBE_TIMEOUT);
             connection.linearizableRead(PROBE_TIMEOUT);
-            return status.memberId().equals(member.id()) && status.clusterId().equals(restored.clusterId());
+            return status.memberId().equals(member.id()) && status.clusterId().equals(restoredCluster.clusterId());
         } catch (EtcdException e) {
             return false;
         }
@@ -181,27 +183,27 @@ public record RollbackAcceptance(
     /**
      * Checks that linearizable reads return monotonic revisions across all members, as they must in a single history.
      */
-    private static void requireSameRevision(Map<Member, EtcdConnection> serving)
+    private static void requireSameRevision(Map<Member, EtcdConnection> voterConnections)
             throws EtcdException, RequestRefusedException {
-        long highest = 0;
+        long maxRevision = 0;
         for (int round = 0; round < 2; round++) {
-            for (Map.Entry<Member, EtcdConnection> entry : serving.entrySet()) {
+            for (Map.Entry<Member, EtcdConnection> entry : voterConnections.entrySet()) {
                 long revision = entry.getValue().revision(TIMEOUT);
-                if (revision < highest) {
+                if (revision < maxRevision) {
                     throw refused(
                             "The members have different data: " + entry.getKey().name() + " is at revision " + revision
-                                    + ", another at " + highest + ". " + DATA_MISMATCH_REMEDY);
+                                    + ", another at " + maxRevision + ". " + DATA_MISMATCH_REMEDY);
                 }
-                highest = revision;
+                maxRevision = revision;
             }
         }
     }
 
     /** Compares the hashes, because Raft does not detect members that were restored from different snapshots. */
-    private static void requireSameData(Map<Member, EtcdConnection> serving, long revision, boolean force)
+    private static void requireSameData(Map<Member, EtcdConnection> voterConnections, long revision, boolean force)
             throws EtcdException, RequestRefusedException {
         Map<KvHash, List<Member>> byHash = new LinkedHashMap<>();
-        for (Map.Entry<Member, EtcdConnection> entry : serving.entrySet()) {
+        for (Map.Entry<Member, EtcdConnection> entry : voterConnections.entrySet()) {
             EtcdConnection member = entry.getValue();
             member.linearizableRead(TIMEOUT);
             byHash.computeIfAbsent(
@@ -223,15 +225,15 @@ public record RollbackAcceptance(
     }
 
     /**
-     * Uses the clock so that the generation increases even if a restore has removed the previous acceptance from both
-     * etcd and the local disk.
+     * Returns the next acceptance generation. It is based on the clock, so that it increases even if a restore has
+     * removed the previous acceptance from both etcd and the local disk.
      */
     private long nextGeneration(EtcdConnection etcd) throws EtcdException {
-        long stored = etcd.get(detector.acceptanceKey(), TIMEOUT)
+        long storedGeneration = etcd.get(detector.acceptanceKey(), TIMEOUT)
                 .flatMap(RollbackDetector::parseAcceptance)
                 .map(Acceptance::generation)
                 .orElse(0L);
-        return Math.max(time.now().toEpochMilli(), Math.max(stored, detector.acceptedGeneration()) + 1);
+        return Math.max(time.now().toEpochMilli(), Math.max(storedGeneration, detector.acceptedGeneration()) + 1);
     }
 
     private static String names(List<Member> members) {

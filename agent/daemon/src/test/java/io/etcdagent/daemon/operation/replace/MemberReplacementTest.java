@@ -162,7 +162,7 @@ final class MemberReplacementTest {
     }
 
     /**
-     * Fake members that serve only hashes and an absent disruption record, because really hashing 8 GiB would take too
+     * Fake connections that return hashes and no disruption record, because hashing 8 GiB of real data would take too
      * long. {@code RecoverIT} covers the comparison with real members.
      */
     private final class FakeConnections implements EtcdConnections {

@@ -33,17 +33,17 @@ class ReplacementContextTest {
     @Test
     void plan_unstartedEntry_isReusedOrRemoved() {
         Optional<MemberId> none = Optional.empty();
-        Optional<MemberId> leftover = Optional.of(Observations.id(7));
+        Optional<MemberId> unstartedId = Optional.of(Observations.id(7));
         assertPlan(none, none, withHealthyPeers(), "the dead member was already removed");
-        assertPlan(none, leftover, withHealthyPeers(unstarted(7, true)), "an unstarted learner is reused");
+        assertPlan(none, unstartedId, withHealthyPeers(unstarted(7, true)), "an unstarted learner is reused");
         assertPlan(
-                leftover,
+                unstartedId,
                 none,
                 withHealthyPeers(unstarted(7, false)),
                 "an unstarted voter is removed, because it counts toward the quorum");
         ReplacementContext withoutLearners =
                 context(unstarted(7, false), memberWithVersion(2, "3.3.27"), memberWithVersion(3, "3.3.27"));
-        assertPlan(none, leftover, withoutLearners, "an unstarted voter is reused if learners are unsupported");
+        assertPlan(none, unstartedId, withoutLearners, "an unstarted voter is reused if learners are unsupported");
     }
 
     @Test
@@ -80,41 +80,40 @@ class ReplacementContextTest {
 
     @Test
     void memberToRemove_isPresentOnlyWhileListed() {
-        ReplacementContext before = withHealthyPeers(Observations.unreachable(1));
+        ReplacementContext context = withHealthyPeers(Observations.unreachable(1));
 
         assertEquals(
                 Optional.of(Observations.id(1)),
-                before.memberToRemove(before.plan()).map(Member::id));
-        assertEquals(Optional.empty(), withHealthyPeers().memberToRemove(before.plan()));
-        assertEquals(Optional.empty(), before.memberToRemove(withHealthyPeers().plan()), "the plan removes no member");
+                context.memberToRemove(context.plan()).map(Member::id));
+        assertEquals(Optional.empty(), withHealthyPeers().memberToRemove(context.plan()));
+        assertEquals(Optional.empty(), context.memberToRemove(withHealthyPeers().plan()), "the plan removes no member");
     }
 
     @Test
     void newMember_neverReturnsMemberToRemove() {
-        for (ReplacementContext before :
+        for (ReplacementContext context :
                 List.of(withHealthyPeers(Observations.unreachable(1)), withHealthyPeers(unstarted(7, false)))) {
-            assertEquals(Optional.empty(), before.newMember(before.plan()));
+            assertEquals(Optional.empty(), context.newMember(context.plan()));
         }
     }
 
     @Test
     void newMember_addResponseLost_isFoundByPeerUrl() {
-        ReplacementPlan replacement =
-                withHealthyPeers(Observations.unreachable(1)).plan();
+        ReplacementPlan plan = withHealthyPeers(Observations.unreachable(1)).plan();
 
         for (MemberObservation added : List.of(unstarted(7, true), namedMember(7, "m1", peerUrl(1)))) {
-            assertEquals(Optional.of(added.member()), withHealthyPeers(added).newMember(replacement));
+            assertEquals(Optional.of(added.member()), withHealthyPeers(added).newMember(plan));
         }
-        assertEquals(Optional.empty(), withHealthyPeers().newMember(replacement));
+        assertEquals(Optional.empty(), withHealthyPeers().newMember(plan));
     }
 
     @Test
     void wasNewMemberRemoved_requiresAddedMemberMissingFromList() {
-        ReplacementContext observations = withHealthyPeers();
-        assertFalse(observations.wasNewMemberRemoved(new ReplacementPlan(null, null, false)));
-        assertTrue(observations.wasNewMemberRemoved(
+        ReplacementContext context = withHealthyPeers();
+        assertFalse(context.wasNewMemberRemoved(new ReplacementPlan(null, null, false)));
+        assertTrue(context.wasNewMemberRemoved(
                 new ReplacementPlan(null, Observations.id(4).hex(), false)));
-        assertFalse(observations.wasNewMemberRemoved(
+        assertFalse(context.wasNewMemberRemoved(
                 new ReplacementPlan(null, Observations.id(3).hex(), false)));
     }
 

@@ -25,12 +25,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects that a recovery is joining a cluster that was rebuilt on another node, and what that means for the local
- * data.
+ * Detects whether a recovery is joining a cluster that was rebuilt on another node, and whether the local data is
+ * newer.
  */
-final class RebuiltCluster {
+final class RebuildDetector {
 
-    private static final Logger log = LoggerFactory.getLogger(RebuiltCluster.class);
+    private static final Logger log = LoggerFactory.getLogger(RebuildDetector.class);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
     private final LocalEtcd localEtcd;
@@ -38,7 +38,7 @@ final class RebuiltCluster {
     private final RestoredData restoredData;
     private final String rebuildKey;
 
-    RebuiltCluster(LocalEtcd localEtcd, EtcdConnections connections, RestoredData restoredData, String rebuildKey) {
+    RebuildDetector(LocalEtcd localEtcd, EtcdConnections connections, RestoredData restoredData, String rebuildKey) {
         this.localEtcd = localEtcd;
         this.connections = connections;
         this.restoredData = restoredData;
@@ -54,8 +54,8 @@ final class RebuiltCluster {
             return false;
         }
         MemberList list = cluster.members().get();
-        Optional<ConfiguredMember> configured = localEtcd.configuredMember();
-        if (configured.isEmpty() || !(configured.get().findIn(list) instanceof Membership.Removed)) {
+        Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
+        if (configuredMember.isEmpty() || !(configuredMember.get().findIn(list) instanceof Membership.Removed)) {
             return false;
         }
         return hasDataOfOtherCluster(cluster)
@@ -64,8 +64,9 @@ final class RebuiltCluster {
     }
 
     private boolean hasDataOfOtherCluster(ClusterView cluster) {
-        Optional<ClusterId> local = restoredData.localClusterId();
-        return local.isPresent() && !local.equals(cluster.members().map(MemberList::clusterId));
+        Optional<ClusterId> localClusterId = restoredData.localClusterId();
+        return localClusterId.isPresent()
+                && !localClusterId.equals(cluster.members().map(MemberList::clusterId));
     }
 
     /**
@@ -99,13 +100,13 @@ final class RebuiltCluster {
 
     /** Returns a warning if the local data is or may be newer than the source of the rebuild. */
     Optional<String> newerDataWarning(ClusterView cluster) {
-        DataSource local = restoredData.source(Optional.empty());
-        if (!local.isReadable() || !hasDataOfOtherCluster(cluster)) {
+        DataSource localData = restoredData.source(Optional.empty());
+        if (!localData.isReadable() || !hasDataOfOtherCluster(cluster)) {
             return Optional.empty();
         }
         Optional<RebuildRecord> record = readRecord(cluster);
         if (record.isEmpty()) {
-            return Optional.of("Cannot determine whether this node's old data (revision " + local.revision()
+            return Optional.of("Cannot determine whether this node's old data (revision " + localData.revision()
                     + ") has writes that the cluster lacks. Keep the old data.");
         }
         long lostWrites = 0;
@@ -115,9 +116,9 @@ final class RebuiltCluster {
         } catch (IOException e) {
             log.warn("Cannot read the WAL, comparing only the revision of the old data: {}", e.toString());
         }
-        boolean newer = local.revision() > record.get().revision() || lostWrites > 0;
+        boolean newer = localData.revision() > record.get().revision() || lostWrites > 0;
         return newer
-                ? Optional.of("WARNING: this node's old data (revision " + local.revision()
+                ? Optional.of("WARNING: this node's old data (revision " + localData.revision()
                         + ") is newer than the source of the rebuild (revision "
                         + record.get().revision() + "). The new cluster lacks "
                         + (lostWrites > 0 ? "up to " + lostWrites + " committed writes" : "those writes")
