@@ -60,9 +60,10 @@ final class DefragmentOperation extends Operation {
             stop.transferLeadership();
             stop.writeRecord();
             run.enterPhase(Phase.DEFRAGMENT, "defragmenting the database file");
-            MemberStatus before = readStatus();
+            MemberStatus initialStatus = readStatus();
             stop.recheckAndCommit();
-            return verify(before, defragment(localEtcd.connection(), run.node().label(), before, run));
+            return verify(
+                    initialStatus, defragment(localEtcd.connection(), run.node().label(), initialStatus, run));
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
@@ -82,13 +83,14 @@ final class DefragmentOperation extends Operation {
      * Defragments a member. etcd may complete the request even if the call fails, so the caller must check the member's
      * health and file size.
      *
-     * @param before the member's status immediately before the call
+     * @param initialStatus the member's status immediately before the call
      * @return the error of the call, or empty if it succeeded
      */
-    static Optional<String> defragment(EtcdConnection member, String label, MemberStatus before, OperationRun run)
+    static Optional<String> defragment(
+            EtcdConnection member, String label, MemberStatus initialStatus, OperationRun run)
             throws InterruptedException {
-        Duration timeout = before.fullScanTimeout();
-        run.reportProgress("defragmenting " + label + " (" + FileSize.format(before.dbSize()) + ", timeout "
+        Duration timeout = initialStatus.fullScanTimeout();
+        run.reportProgress("defragmenting " + label + " (" + FileSize.format(initialStatus.dbSize()) + ", timeout "
                 + timeout.toSeconds() + " s); the member is unresponsive until it finishes");
         try {
             run.callWithHeartbeat("defragment", () -> member.defragment(timeout));
@@ -106,7 +108,7 @@ final class DefragmentOperation extends Operation {
     }
 
     /** Verifies the member even if the call failed. The start gates fail for as long as it is still defragmenting. */
-    private OperationResult verify(MemberStatus before, Optional<String> error) throws InterruptedException {
+    private OperationResult verify(MemberStatus initialStatus, Optional<String> error) throws InterruptedException {
         run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> failedGates =
                 lifecycle.newStart(run).awaitHealthy(run.time().after(lifecycle.verifyTimeout()));
@@ -121,12 +123,12 @@ final class DefragmentOperation extends Operation {
                                     localEtcd.unit().manualCommands().start()))
                     .withGates(failedGates);
         }
-        DefragmentOutcome outcome = new DefragmentOutcome(before.dbSize(), readDbSize(), error);
+        DefragmentOutcome outcome = new DefragmentOutcome(initialStatus.dbSize(), readDbSize(), error);
         return run.finish(
                 "removing the disruption record",
                 run::removeRecord,
                 OperationResult.of(outcome.state(), outcome.notice(run.node().label()))
-                        .withSpace(outcome.space().orElse(null)));
+                        .withSpace(outcome.dbSizeChange().orElse(null)));
     }
 
     private Optional<Long> readDbSize() {
@@ -142,27 +144,27 @@ final class DefragmentOperation extends Operation {
      * The outcome after the member is healthy again. Only defragmentation shrinks a database file, so a smaller file
      * proves success even if the response was lost.
      *
-     * @param before the file size before, in bytes
-     * @param after the file size afterwards, or empty if it could not be read
+     * @param sizeBefore the initial file size in bytes
+     * @param sizeAfter the final file size in bytes, or empty if it could not be read
      * @param error the error of the call, or empty if it succeeded
      */
-    record DefragmentOutcome(long before, Optional<Long> after, Optional<String> error) {
+    record DefragmentOutcome(long sizeBefore, Optional<Long> sizeAfter, Optional<String> error) {
 
         private boolean isSuccessful() {
-            return error.isEmpty() || (after.isPresent() && after.get() < before);
+            return error.isEmpty() || (sizeAfter.isPresent() && sizeAfter.get() < sizeBefore);
         }
 
         OperationState state() {
             return isSuccessful() ? OperationState.SUCCEEDED : OperationState.FAILED;
         }
 
-        Optional<DbSizeChange> space() {
-            return isSuccessful() ? after.map(bytes -> new DbSizeChange(before, bytes)) : Optional.empty();
+        Optional<DbSizeChange> dbSizeChange() {
+            return isSuccessful() ? sizeAfter.map(bytes -> new DbSizeChange(sizeBefore, bytes)) : Optional.empty();
         }
 
         Notice notice(String label) {
-            String sizes = FileSize.format(before) + " before, "
-                    + after.map(FileSize::format).orElse("unknown size") + " after";
+            String sizes = FileSize.format(sizeBefore) + " before, "
+                    + sizeAfter.map(FileSize::format).orElse("unknown size") + " after";
             if (!isSuccessful()) {
                 return withRequestError(
                                 Notice.of(label + " is healthy but may not have been defragmented (" + sizes + ")."),

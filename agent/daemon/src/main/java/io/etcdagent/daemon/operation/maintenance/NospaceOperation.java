@@ -76,7 +76,7 @@ final class NospaceOperation extends Operation {
     private final StorageLimits storage;
     private final String probeKey;
 
-    /** The quota of the local member, read at the start of the operation. All members are assumed to have the same. */
+    /** The quota of the local member, read at the start of the operation. Assumed to be the same on all members. */
     private OptionalLong quota = OptionalLong.empty();
 
     /** The failed disk space gates of the members that need defragmentation but were skipped. */
@@ -109,20 +109,23 @@ final class NospaceOperation extends Operation {
     protected OperationResult run() throws InterruptedException {
         try {
             run.enterPhase(Phase.CHECK, "checking the gates");
-            ClusterView before = requireGates();
-            reportPlan(before);
+            ClusterView initialCluster = requireGates();
+            reportPlan(initialCluster);
             long compactRevision = compact();
-            int defragmented = defragmentAll();
+            int defragmentedCount = defragmentAll();
             if (!diskSpaceFailures.isEmpty()) {
-                long maxDbSize =
-                        before.statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
-                Notice notice = notCleared(
+                long maxDbSize = initialCluster
+                        .statuses()
+                        .mapToLong(MemberStatus::dbSize)
+                        .max()
+                        .orElse(0);
+                Notice notice = notClearedNotice(
                                 diskSpaceFailures.size() + " of the members may lack the disk space to defragment.",
-                                defragmented)
+                                defragmentedCount)
                         .withDetail("Free disk space on those hosts, or raise the quota.");
                 throw OperationAbortedException.incomplete(withQuotaSteps(notice, maxDbSize), diskSpaceFailures);
             }
-            return disarm(recheckGates(defragmented), totalSize(before), compactRevision);
+            return disarm(recheckGates(defragmentedCount), totalSize(initialCluster), compactRevision);
         } catch (OperationAbortedException e) {
             return run.undo(e);
         }
@@ -141,14 +144,14 @@ final class NospaceOperation extends Operation {
     }
 
     /** Returns the notice for a failure after the compaction. */
-    private static Notice notCleared(String cause, int defragmented) {
+    private static Notice notClearedNotice(String cause, int defragmentedCount) {
         return Notice.of("The alarm was not cleared.")
                 .withDetail(cause)
-                .withDetail("The history was compacted, and " + defragmented
-                        + (defragmented == 1 ? " member was" : " members were") + " defragmented.");
+                .withDetail("The history was compacted, and " + defragmentedCount
+                        + (defragmentedCount == 1 ? " member was" : " members were") + " defragmented.");
     }
 
-    private static OperationAbortedException retryable(Notice notice, List<GateView> failedGates) {
+    private static OperationAbortedException retryableFailure(Notice notice, List<GateView> failedGates) {
         return OperationAbortedException.incomplete(notice.withNext(RETRY), failedGates);
     }
 
@@ -180,14 +183,15 @@ final class NospaceOperation extends Operation {
     }
 
     /**
-     * Checks the gates between two members. A failed gate is now a failure rather than a refusal, because the history
-     * has been compacted.
+     * Checks the gates again before the next step. The history has already been compacted, so a failed gate fails the
+     * operation instead of refusing it.
      */
-    private ClusterView recheckGates(int defragmented) throws OperationAbortedException {
+    private ClusterView recheckGates(int defragmentedCount) throws OperationAbortedException {
         ClusterView cluster = observer.observeCluster();
         List<GateView> failedGates = failedGates(cluster);
         if (!failedGates.isEmpty()) {
-            throw retryable(notCleared("A gate failed during the operation.", defragmented), failedGates);
+            throw retryableFailure(
+                    notClearedNotice("A gate failed during the operation.", defragmentedCount), failedGates);
         }
         return cluster;
     }
@@ -214,8 +218,8 @@ final class NospaceOperation extends Operation {
         } catch (EtcdException e) {
             throw OperationAbortedException.failed(e);
         }
-        OptionalLong configured = storage.quota().get();
-        quota = configured.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configured;
+        OptionalLong configuredQuota = storage.quota().get();
+        quota = configuredQuota.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configuredQuota;
         List<MemberObservation> members = votersLeaderLast(cluster);
         String alarms = cluster.alarms().stream()
                 .map(alarm -> alarm.kind() + " on " + cluster.label(alarm.member()))
@@ -224,7 +228,7 @@ final class NospaceOperation extends Operation {
         String order = members.stream()
                 .map(observation -> observation.member().label())
                 .collect(Collectors.joining(", then "));
-        run.reportProgress("alarms: " + alarms + "; quota: " + describeQuota(configured));
+        run.reportProgress("alarms: " + alarms + "; quota: " + describeQuota(configuredQuota));
         run.reportProgress("database files: " + sizes);
         run.reportProgress("plan: compact the history up to revision " + compactRevision(latestRevision) + " (latest: "
                 + latestRevision
@@ -280,7 +284,7 @@ final class NospaceOperation extends Operation {
             run.callWithHeartbeat("compact", () -> compact(revision));
             return revision;
         } catch (EtcdException e) {
-            throw retryable(
+            throw retryableFailure(
                     Notice.of("The alarm was not cleared. No member was defragmented.")
                             .withDetail("The compaction may not have completed: " + e.getMessage()),
                     List.of());
@@ -301,64 +305,65 @@ final class NospaceOperation extends Operation {
 
     // ---- defragment ----
 
-    /** Defragments the voters one at a time, and returns how many were not skipped. */
+    /** Defragments the voters one at a time, and returns the number of defragmented members. */
     private int defragmentAll() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.DEFRAGMENT, "defragmenting the members one at a time");
         Set<MemberId> visited = new HashSet<>();
-        int defragmented = 0;
+        int defragmentedCount = 0;
         while (true) {
             // Recompute the order for each member, because the leader may change.
-            Optional<MemberObservation> next = votersLeaderLast(recheckGates(defragmented)).stream()
+            Optional<MemberObservation> next = votersLeaderLast(recheckGates(defragmentedCount)).stream()
                     .filter(observation ->
                             !visited.contains(observation.member().id()))
                     .findFirst();
             if (next.isEmpty()) {
-                return defragmented;
+                return defragmentedCount;
             }
-            if (defragment(next.get(), defragmented)) {
-                defragmented++;
+            if (defragment(next.get(), defragmentedCount)) {
+                defragmentedCount++;
             }
             visited.add(next.get().member().id());
         }
     }
 
     /** Defragments one member, and returns false if it was skipped. */
-    private boolean defragment(MemberObservation observation, int defragmented)
+    private boolean defragment(MemberObservation observation, int defragmentedCount)
             throws OperationAbortedException, InterruptedException {
         String label = observation.member().label();
         EtcdConnection member = connections.get(observation.endpoint().orElseThrow());
         MemberStatus status = observation.status().orElseThrow();
-        long before = status.dbSize();
+        long sizeBefore = status.dbSize();
         Optional<String> error;
-        long after;
+        long sizeAfter;
         try {
             awaitCompacted(member);
             // Waiting can take minutes, during which another member may have failed.
-            ClusterView cluster = recheckGates(defragmented);
+            ClusterView cluster = recheckGates(defragmentedCount);
             MemberObservation compactedMember = cluster.observation(
                             observation.member().id())
-                    .orElseThrow(() ->
-                            retryable(notCleared(label + " was removed from the cluster.", defragmented), List.of()));
+                    .orElseThrow(() -> retryableFailure(
+                            notClearedNotice(label + " was removed from the cluster.", defragmentedCount), List.of()));
             GateView diskSpace = checkDiskSpace(compactedMember, cluster);
             if (shouldSkip(compactedMember, diskSpace)) {
                 return false;
             }
             error = DefragmentOperation.defragment(member, label, status, run);
-            awaitAllHealthy(label, error, defragmented);
-            after = member.status(CALL_TIMEOUT).dbSize();
+            awaitAllHealthy(label, error, defragmentedCount);
+            sizeAfter = member.status(CALL_TIMEOUT).dbSize();
         } catch (EtcdException e) {
-            throw retryable(
-                    notCleared(
+            throw retryableFailure(
+                    notClearedNotice(
                             "Cannot read the size of the database file of " + label + ": " + e.getMessage(),
-                            defragmented),
+                            defragmentedCount),
                     List.of());
         }
-        if (error.isPresent() && after >= before) {
-            throw retryable(notCleared("Cannot defragment " + label + ": " + error.get(), defragmented), List.of());
+        if (error.isPresent() && sizeAfter >= sizeBefore) {
+            throw retryableFailure(
+                    notClearedNotice("Cannot defragment " + label + ": " + error.get(), defragmentedCount), List.of());
         }
-        run.reportProgress(label + " is healthy again (" + FileSize.format(before) + " before, "
-                + FileSize.format(after) + " after)");
-        requireHeadroom(label, before, after, defragmented + 1);
+        run.reportProgress(label + " is healthy again (" + FileSize.format(sizeBefore) + " before, "
+                + FileSize.format(sizeAfter) + " after)");
+        requireHeadroom(label, sizeBefore, sizeAfter, defragmentedCount + 1);
         return true;
     }
 
@@ -370,8 +375,9 @@ final class NospaceOperation extends Operation {
     private boolean shouldSkip(MemberObservation member, GateView diskSpace) {
         MemberStatus status = member.status().orElseThrow();
         boolean hasFreePages = hasHeadroom(status.dbSizeInUse(), status.dbSize());
-        boolean fits = quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());
-        boolean unnecessary = diskSpace.passed() ? fits && !hasFreePages : fits || (quota.isEmpty() && !hasFreePages);
+        boolean fitsQuota = quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());
+        boolean unnecessary =
+                diskSpace.passed() ? fitsQuota && !hasFreePages : fitsQuota || (quota.isEmpty() && !hasFreePages);
         if (unnecessary) {
             run.reportProgress("skipped: " + member.member().label() + " does not need defragmentation");
         } else if (!diskSpace.passed()) {
@@ -390,8 +396,8 @@ final class NospaceOperation extends Operation {
      * lock needs a new lease.
      */
     private Notice withQuotaSteps(Notice notice, long dbSize) {
-        long suggested = 2 * Math.max(dbSize, quota.orElse(0));
-        return notice.withDetail("To raise the quota, set ETCD_QUOTA_BACKEND_BYTES=" + suggested
+        long suggestedQuota = 2 * Math.max(dbSize, quota.orElse(0));
+        return notice.withDetail("To raise the quota, set ETCD_QUOTA_BACKEND_BYTES=" + suggestedQuota
                         + " (quota-backend-bytes) in etcd's settings on every host.")
                 .withNext(
                         "After raising the quota, run on one host at a time",
@@ -413,7 +419,7 @@ final class NospaceOperation extends Operation {
         });
     }
 
-    private void awaitAllHealthy(String label, Optional<String> error, int defragmented)
+    private void awaitAllHealthy(String label, Optional<String> error, int defragmentedCount)
             throws OperationAbortedException, InterruptedException {
         List<GateView> failedGates = run.poller(POLL_INTERVAL)
                 .poll(
@@ -424,7 +430,9 @@ final class NospaceOperation extends Operation {
         if (!failedGates.isEmpty()) {
             String cause = "The cluster is not healthy " + verifyTimeout.toSeconds()
                     + " s after the defragmentation of " + label + ".";
-            throw retryable(DefragmentOperation.withRequestError(notCleared(cause, defragmented), error), failedGates);
+            throw retryableFailure(
+                    DefragmentOperation.withRequestError(notClearedNotice(cause, defragmentedCount), error),
+                    failedGates);
         }
     }
 
@@ -435,24 +443,24 @@ final class NospaceOperation extends Operation {
     }
 
     /** Fails if too little space was freed, so that the remaining members are not made unavailable needlessly. */
-    private void requireHeadroom(String label, long before, long after, int defragmented)
+    private void requireHeadroom(String label, long sizeBefore, long sizeAfter, int defragmentedCount)
             throws OperationAbortedException {
-        long limit = quota.orElse(before);
-        if (!hasHeadroom(after, limit)) {
-            Notice notice = notCleared(
-                            label + " still uses " + FileSize.format(after) + " of " + FileSize.format(limit)
+        long limit = quota.orElse(sizeBefore);
+        if (!hasHeadroom(sizeAfter, limit)) {
+            Notice notice = notClearedNotice(
+                            label + " still uses " + FileSize.format(sizeAfter) + " of " + FileSize.format(limit)
                                     + " after defragmentation.",
-                            defragmented)
+                            defragmentedCount)
                     .withDetail("Delete unneeded keys, which etcd allows during the alarm, or raise the quota.")
                     .withNext("To list keys", "etcdctl get --prefix --keys-only --limit 1000 PREFIX")
                     .withNext("To delete them", "etcdctl del --prefix PREFIX");
-            throw OperationAbortedException.incomplete(withQuotaSteps(notice, after), List.of());
+            throw OperationAbortedException.incomplete(withQuotaSteps(notice, sizeAfter), List.of());
         }
     }
 
     // ---- disarm ----
 
-    private OperationResult disarm(ClusterView cluster, long before, long compactRevision)
+    private OperationResult disarm(ClusterView cluster, long sizeBefore, long compactRevision)
             throws OperationAbortedException {
         run.enterPhase(Phase.CLEANUP, "disarming the alarms and testing a write on every member");
         try {
@@ -475,16 +483,17 @@ final class NospaceOperation extends Operation {
                             .withNext("To check the alarms", "etcd-agentctl alarms"),
                     List.of());
         }
-        long after = totalSize(cluster);
+        long sizeAfter = totalSize(cluster);
         Notice notice = Notice.of("The alarm was cleared. All members accept writes again.")
-                .withDetail("The database files shrank from " + FileSize.format(before) + " to "
-                        + FileSize.format(after) + " in total.")
+                .withDetail("The database files shrank from " + FileSize.format(sizeBefore) + " to "
+                        + FileSize.format(sizeAfter) + " in total.")
                 .withDetail("The history was compacted up to revision " + compactRevision + ".")
                 .withDetail("To prevent a recurrence, find the client that writes the most,"
                         + " and check --auto-compaction-retention.");
         return run.finish(
                 "all test writes succeeded",
                 () -> {},
-                OperationResult.of(OperationState.SUCCEEDED, notice).withSpace(new DbSizeChange(before, after)));
+                OperationResult.of(OperationState.SUCCEEDED, notice)
+                        .withSpace(new DbSizeChange(sizeBefore, sizeAfter)));
     }
 }

@@ -26,16 +26,16 @@ class DefragmentOutcomeTest {
                 "      | timed out | FAILED    | unknown size after). The request failed: timed out. After fixing the cause: etcd-agentctl defragment"
             })
     void state_succeedsIfCallSucceededOrFileShrank(
-            @Nullable Long after, @Nullable String error, OperationState state, String expectedText) {
+            @Nullable Long sizeAfter, @Nullable String error, OperationState state, String expectedText) {
         DefragmentOutcome outcome =
-                new DefragmentOutcome(40_960, Optional.ofNullable(after), Optional.ofNullable(error));
+                new DefragmentOutcome(40_960, Optional.ofNullable(sizeAfter), Optional.ofNullable(error));
 
         assertEquals(state, outcome.state());
         assertEquals(
-                Optional.ofNullable(after)
+                Optional.ofNullable(sizeAfter)
                         .filter(size -> state == OperationState.SUCCEEDED)
                         .map(size -> new DbSizeChange(40_960, size)),
-                outcome.space());
+                outcome.dbSizeChange());
         String message = outcome.notice("m1").text();
         assertTrue(message.contains(expectedText), message);
     }
