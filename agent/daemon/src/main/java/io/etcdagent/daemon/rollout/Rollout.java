@@ -127,9 +127,8 @@ public record Rollout(
      * exceeded.
      *
      * <p>Each agent computes this independently. If two agents disagree, for example during a leader change, the first
-     * to write its step wins. The order does not prevent two members from being down simultaneously: the restart lock
-     * and the
-     * disruption record do.
+     * to write its step wins. Mutual exclusion is provided by the restart lock and the disruption record, not by this
+     * order.
      */
     Optional<RolloutMemberView> nextMember(Optional<MemberId> leader) {
         return isFailureBudgetExceeded()
@@ -156,36 +155,36 @@ public record Rollout(
      * it unchanged.
      */
     Rollout conclude(String now) {
-        List<RolloutMemberView> failed = view.membersInState(RolloutMemberState.FAILED);
+        List<RolloutMemberView> failedMembers = view.membersInState(RolloutMemberState.FAILED);
         boolean allFinished = view.membersInState(RolloutMemberState.PENDING).isEmpty()
                 && view.membersInState(RolloutMemberState.RUNNING).isEmpty();
-        if (isActive() && allFinished && failed.isEmpty()) {
+        if (isActive() && allFinished && failedMembers.isEmpty()) {
             return end(RolloutState.SUCCEEDED, Notice.of(successSummary()), now);
         }
         if (!isRunning() || !(allFinished || isFailureBudgetExceeded())) {
             return this;
         }
-        String labels = failed.stream().map(Rollout::label).collect(Collectors.joining(", "));
+        String labels = failedMembers.stream().map(Rollout::label).collect(Collectors.joining(", "));
         return isFailureBudgetExceeded()
-                ? pauseAutomatically(withMemberDetails(Notice.of(labels + " failed."), failed), now)
+                ? pauseAutomatically(withMemberDetails(Notice.of(labels + " failed."), failedMembers), now)
                 : end(
                         RolloutState.FAILED,
-                        withMemberDetails(Notice.of(title() + " failed on " + labels + "."), failed),
+                        withMemberDetails(Notice.of(title() + " failed on " + labels + "."), failedMembers),
                         now);
     }
 
     private String successSummary() {
         int total = view.members().size();
-        int succeeded = view.membersInState(RolloutMemberState.SUCCEEDED).size();
-        if (succeeded == 0) {
+        int succeededCount = view.membersInState(RolloutMemberState.SUCCEEDED).size();
+        if (succeededCount == 0) {
             return title() + " succeeded: all members were skipped.";
         }
         String action = view.kind() == RolloutKind.RESTART ? "restarted" : "defragmented";
-        return title() + " succeeded: " + succeeded + " of " + total + " members " + action + " and verified"
-                + (succeeded == total ? "." : ", " + (total - succeeded) + " skipped.");
+        return title() + " succeeded: " + succeededCount + " of " + total + " members " + action + " and verified"
+                + (succeededCount == total ? "." : ", " + (total - succeededCount) + " skipped.");
     }
 
-    /** Appends the notices and failed gates of the members. Each next step names the member on whose host it runs. */
+    /** Appends the notices and failed gates of the members. Each next step is labeled with its member's name. */
     static Notice withMemberDetails(Notice notice, List<RolloutMemberView> members) {
         Notice result = notice;
         for (RolloutMemberView member : members) {
@@ -238,7 +237,8 @@ public record Rollout(
     }
 
     /**
-     * Refuses to resume from a pause that the caller has not seen, which would also retry members that failed later.
+     * Throws if the rollout was paused again after the caller read it, because resuming would then also retry members
+     * that failed later.
      */
     void requirePausedSince(String since) throws RequestRefusedException {
         RolloutPause pause = view.pause();
@@ -248,7 +248,7 @@ public record Rollout(
         }
     }
 
-    /** Returns a refusal that points to this rollout. */
+    /** Returns a conflict exception that refers to this rollout. */
     RequestRefusedException conflict(Notice notice) {
         return new RequestRefusedException(
                 RequestRefusedException.Reason.CONFLICT, notice.withNext(SHOW_ROLLOUT), ConflictView.of(view));

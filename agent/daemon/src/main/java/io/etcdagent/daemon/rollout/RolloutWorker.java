@@ -128,7 +128,7 @@ final class RolloutWorker {
             continueStep(rollout, localMember.get());
         } else if (nextMember.isEmpty() || !nextMember.equals(localMember) || !startStep(rollout, localMember.get())) {
             // Only idle agents do housekeeping, so that it never delays a step.
-            Rollout updated = maintain(rollout, nextMember);
+            Rollout updated = performHousekeeping(rollout, nextMember);
             if (!updated.equals(rollout)) {
                 write(updated);
             }
@@ -146,7 +146,8 @@ final class RolloutWorker {
         wakeUp.run();
     }
 
-    private Rollout maintain(Rollout rollout, Optional<RolloutMemberView> nextMember) throws CoordinationException {
+    private Rollout performHousekeeping(Rollout rollout, Optional<RolloutMemberView> nextMember)
+            throws CoordinationException {
         // Also done while paused, because the member that caused the pause may be replaced.
         if (rollout.isActive() && nextReconcile.isExpired()) {
             nextReconcile = time.after(RECONCILE_INTERVAL);
@@ -350,8 +351,8 @@ final class RolloutWorker {
                         && last.kind() == OperationKind.RESTART
                         && last.hasStopped(previousInvocationId));
         String hook = rollout.view().hook();
-        // Without a checkpoint, the hook may or may not have run. It is not repeated, because a host that loses its
-        // state directory on every boot would reboot forever.
+        // Without a checkpoint, the hook may or may not have run. Do not repeat it, because a host that loses its state
+        // directory on every boot would reboot forever.
         boolean hookMayHaveRun =
                 hook != null && (restart.isPresent() || !invocationId().equals(previousInvocationId));
         boolean succeeded = restart.isPresent() && restart.get().state() == OperationState.SUCCEEDED;

@@ -283,7 +283,7 @@ public final class Rollouts implements AutoCloseable {
         Optional<LocalNode> local = node.get();
         try {
             Optional<Rollout> rollout = store.currentCached();
-            // The cache is trusted only to show that there is nothing to do.
+            // Use the cached value only if the rollout is idle.
             if (rollout.isPresent() && !rollout.get().view().isIdle()) {
                 rollout = store.current();
             }
@@ -325,7 +325,7 @@ public final class Rollouts implements AutoCloseable {
             return;
         }
         Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
-        // Every node logs each change, so that it can be found on any of them.
+        // Log each change on every node, so that the history is available everywhere.
         statusLog.info("{}", rollout.view().message());
         subscribers.publish(rollout.view(leader));
         if (local.isPresent()) {

@@ -37,7 +37,7 @@ final class StallDetector {
         this.deadline = time.after(STALL_TIMEOUT);
     }
 
-    /** Restarts the timeout. */
+    /** Resets the stall timeout. */
     void reset() {
         lastState = null;
     }

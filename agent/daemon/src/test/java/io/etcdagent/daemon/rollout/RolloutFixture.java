@@ -9,7 +9,7 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Builds a running rollout over m3, m1 and m2, which are deliberately listed out of order. */
+/** Builds a running rollout with the members m3, m1 and m2, which are deliberately listed out of order. */
 final class RolloutFixture {
 
     static final String NOW = "2026-11-23T14:00:00Z";

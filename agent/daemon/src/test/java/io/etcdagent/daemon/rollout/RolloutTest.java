@@ -168,17 +168,17 @@ final class RolloutTest {
 
     @Test
     void reconcile_newMember_isExcludedAndNotedOnce() {
-        MemberList grown = cluster(M1, M2, M3, EXCLUDED, new MemberId(0x77));
+        MemberList expandedCluster = cluster(M1, M2, M3, EXCLUDED, new MemberId(0x77));
         assertEquals(initial, initial.reconcile(cluster(M1, M2, M3, EXCLUDED), NOW));
 
-        Rollout reconciled = initial.reconcile(grown, NOW);
+        Rollout reconciled = initial.reconcile(expandedCluster, NOW);
 
         assertEquals(
                 List.of("name-77 (77) joined the cluster during the rollout and is not included (detected at " + NOW
                         + ")."),
                 reconciled.view().notes());
         assertEquals(initial.view().members(), reconciled.view().members());
-        assertEquals(reconciled, reconciled.reconcile(grown, "later"));
+        assertEquals(reconciled, reconciled.reconcile(expandedCluster, "later"));
     }
 
     @Test
