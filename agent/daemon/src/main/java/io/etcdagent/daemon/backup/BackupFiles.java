@@ -42,9 +42,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Manages the backup files on this node.
  *
- * <p>Invariant: a file gets the name of a backup only after it has been verified. A backup is deleted only right after
- * a newer backup of the same cluster, with at least the same revision, has been verified. A backup that is later found
- * to be corrupt is renamed, never deleted.
+ * <p>Invariant: a file is renamed to its final name only after it has been verified. A backup is deleted only right
+ * after a newer backup of the same cluster, with at least the same revision, has been verified. A backup that is later
+ * found to be corrupt is renamed, never deleted.
  */
 public class BackupFiles {
 
@@ -143,13 +143,13 @@ public class BackupFiles {
                 return Optional.of(describeUnusableDirectory("permission denied"));
             }
             FileStore fileStore = Files.getFileStore(directory);
-            long free = fileStore.getUsableSpace();
-            return free - bytes >= fileStore.getTotalSpace() / RESERVE_DIVISOR
+            long freeBytes = fileStore.getUsableSpace();
+            return freeBytes - bytes >= fileStore.getTotalSpace() / RESERVE_DIVISOR
                     ? Optional.empty()
-                    : Optional.of(
-                            "A backup of " + FileSize.format(bytes) + " would leave less than 10% of the disk free in "
-                                    + directory + " (" + FileSize.format(free) + " available). Free some space, point"
-                                    + " ETCD_AGENT_BACKUP_DIR to another disk, or lower ETCD_AGENT_BACKUP_RETENTION.");
+                    : Optional.of("A backup of " + FileSize.format(bytes)
+                            + " would leave less than 10% of the disk free in "
+                            + directory + " (" + FileSize.format(freeBytes) + " available). Free some space, point"
+                            + " ETCD_AGENT_BACKUP_DIR to another disk, or lower ETCD_AGENT_BACKUP_RETENTION.");
         } catch (IOException e) {
             return Optional.of(describeUnusableDirectory(e.toString()));
         }
@@ -218,8 +218,8 @@ public class BackupFiles {
             if (!Files.exists(request.path())) {
                 request.write("");
             }
-            // Schedule the retry first, so that any failure counts. The previous request is kept, because it may not
-            // have run yet.
+            // Schedule the retry first, so that it applies to any failure below. Keep the previous request, because it
+            // may not have run yet.
             Files.setLastModifiedTime(
                     request.path(),
                     FileTime.from(backup.startedAt().minus(REHEARSAL_INTERVAL).plus(REHEARSAL_RETRY_DELAY)));
@@ -252,7 +252,7 @@ public class BackupFiles {
     private void deleteExpired(Backup latest, EtcdConnection member) {
         try {
             Set<String> memberIds = member.members(CALL_TIMEOUT).members().stream()
-                    .map(listed -> listed.id().hex())
+                    .map(clusterMember -> clusterMember.id().hex())
                     .collect(Collectors.toSet());
             List<Backup> candidates = list().stream()
                     .filter(backup -> !backup.corrupt() && !backup.file().equals(latest.file()))
@@ -297,7 +297,7 @@ public class BackupFiles {
     private static boolean containsAnyMember(Set<String> memberIds, Path backup) {
         try {
             return MvccStore.read(backup, MvccStore::members).value().members().stream()
-                    .anyMatch(listed -> memberIds.contains(listed.id()));
+                    .anyMatch(clusterMember -> memberIds.contains(clusterMember.id()));
         } catch (IOException | CorruptionException e) {
             return false;
         }

@@ -69,6 +69,7 @@ public final class BackupHooks {
 
     /** Checks the running hook or starts the next one, and returns the delay until the next call. */
     Duration poll() {
+        // With an empty name, an error message refers to the directory itself.
         String name = running == null ? "" : running.name();
         try {
             if (running != null) {

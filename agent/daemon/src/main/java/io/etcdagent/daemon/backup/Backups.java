@@ -57,11 +57,11 @@ import org.slf4j.LoggerFactory;
 /**
  * Creates one backup of the cluster per interval. One agent is elected to back up its local member.
  *
- * <p>Two keys in etcd coordinate this. The first describes the latest backup, whose age each agent measures with its
- * own monotonic clock. The second is the claim, which an agent creates when a backup is due, in a transaction that
- * requires that there is no claim and that the latest backup is unchanged. The claim is attached to the agent's
- * registry lease, so another agent takes over if the holder dies. A lost claim causes one extra backup, which is
- * harmless.
+ * <p>The agents coordinate through two etcd keys. The first describes the latest backup, whose age each agent measures
+ * with its own monotonic clock. The second is the claim. When a backup is due, an agent creates the claim in a
+ * transaction that succeeds only if no claim exists and the latest backup is unchanged. The claim is attached to the
+ * agent's registry lease, so another agent takes over if the holder dies. A lost claim causes one extra backup, which
+ * is harmless.
  */
 public final class Backups implements AutoCloseable {
 
@@ -95,7 +95,7 @@ public final class Backups implements AutoCloseable {
     /** The delay before claiming a backup, per {@linkplain #rank rank}. */
     private static final Duration RANK_DELAY = Duration.ofSeconds(5);
 
-    /** How long an agent leaves the backup to the others after a failure. */
+    /** The delay before retrying a failed backup, during which another agent can take over. */
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
     /** Longer than any snapshot and its verification. An agent that exceeds it is blocked on a hung disk. */
@@ -112,7 +112,7 @@ public final class Backups implements AutoCloseable {
     private final BackupConfig config;
     private final BackupFiles files;
     private final BackupHooks hooks;
-    private final MemberFinder members;
+    private final MemberFinder memberFinder;
     private final Supplier<ClusterView> cluster;
     private final Supplier<Optional<LocalNode>> node;
     private final EtcdFailover etcd;
@@ -122,7 +122,7 @@ public final class Backups implements AutoCloseable {
     private final Time time;
     private final Loop loop;
 
-    private volatile CachedBackup cached;
+    private volatile CachedBackup cachedBackup;
 
     /** The result of the last directory scan, so that requests never block on a hung disk. */
     private volatile List<Backup> backups = List.of();
@@ -154,7 +154,7 @@ public final class Backups implements AutoCloseable {
             BackupConfig config,
             BackupFiles files,
             BackupHooks hooks,
-            MemberFinder members,
+            MemberFinder memberFinder,
             Supplier<ClusterView> cluster,
             Supplier<Optional<LocalNode>> node,
             EtcdFailover etcd,
@@ -165,7 +165,7 @@ public final class Backups implements AutoCloseable {
         this.config = config;
         this.files = files;
         this.hooks = hooks;
-        this.members = members;
+        this.memberFinder = memberFinder;
         this.cluster = cluster;
         this.node = node;
         this.etcd = etcd;
@@ -173,7 +173,7 @@ public final class Backups implements AutoCloseable {
         this.registry = registry;
         this.keys = keys;
         this.time = time;
-        this.cached = new CachedBackup(Optional.empty(), -1, time.nanos());
+        this.cachedBackup = new CachedBackup(Optional.empty(), -1, time.nanos());
         this.nextAttempt = time.after(Duration.ZERO);
         this.claimExpiry = time.after(MAX_CLAIM_AGE);
         this.loop = new Loop("backup", this::poll, time);
@@ -186,11 +186,11 @@ public final class Backups implements AutoCloseable {
 
     private Duration poll() {
         runTask();
-        Duration untilDue = config.interval().map(this::runSchedule).orElse(SCAN_INTERVAL);
+        Duration backupDelay = config.interval().map(this::runSchedule).orElse(SCAN_INTERVAL);
         scanFiles();
         // A host without backups has nothing to copy.
-        Duration untilHook = backups.isEmpty() ? SCAN_INTERVAL : hooks.poll();
-        return Collections.min(List.of(untilDue, untilHook, SCAN_INTERVAL));
+        Duration hookDelay = backups.isEmpty() ? SCAN_INTERVAL : hooks.poll();
+        return Collections.min(List.of(backupDelay, hookDelay, SCAN_INTERVAL));
     }
 
     private void scanFiles() {
@@ -225,7 +225,7 @@ public final class Backups implements AutoCloseable {
             return POLL_INTERVAL;
         }
         Duration remaining = interval.minus(age());
-        boolean due = cached.latest().isEmpty() || remaining.compareTo(Duration.ZERO) <= 0;
+        boolean due = cachedBackup.latest().isEmpty() || remaining.compareTo(Duration.ZERO) <= 0;
         if (!due || claim.isPresent()) {
             unclaimedSinceNanos = OptionalLong.empty();
         }
@@ -238,7 +238,7 @@ public final class Backups implements AutoCloseable {
             }
             return POLL_INTERVAL;
         }
-        OptionalInt rank = rank(cluster.get(), cached.latest().map(LatestBackupRecord::memberId));
+        OptionalInt rank = rank(cluster.get(), cachedBackup.latest().map(LatestBackupRecord::memberId));
         if (rank.isEmpty() || currentBlocker != null) {
             return POLL_INTERVAL;
         }
@@ -280,19 +280,21 @@ public final class Backups implements AutoCloseable {
 
     private void updateCache(Optional<KeyValue> stored) throws CoordinationException {
         long revision = stored.map(KeyValue::modRevision).orElse(0L);
-        if (revision == cached.modRevision()) {
+        if (revision == cachedBackup.modRevision()) {
             return;
         }
         // A lower revision means that the cluster was restored from a backup.
-        boolean firstRead = cached.modRevision() < 0 || (stored.isPresent() && revision < cached.modRevision());
+        boolean firstRead =
+                cachedBackup.modRevision() < 0 || (stored.isPresent() && revision < cachedBackup.modRevision());
         if (stored.isEmpty()) {
-            cached = new CachedBackup(Optional.empty(), revision, firstRead ? cached.startNanos() : time.nanos());
+            cachedBackup =
+                    new CachedBackup(Optional.empty(), revision, firstRead ? cachedBackup.startNanos() : time.nanos());
             return;
         }
         LatestBackupRecord latest =
                 VersionedJson.read(stored.get().value(), LatestBackupRecord.class, keys.latestBackup());
         Duration age = firstRead ? ageByWallClock(latest) : Duration.ofMillis(latest.durationMillis());
-        cached = new CachedBackup(Optional.of(latest), revision, time.nanos() - age.toNanos());
+        cachedBackup = new CachedBackup(Optional.of(latest), revision, time.nanos() - age.toNanos());
         lastError = null;
     }
 
@@ -310,10 +312,10 @@ public final class Backups implements AutoCloseable {
     }
 
     private Duration age() {
-        return Duration.ofNanos(time.nanos() - cached.startNanos());
+        return Duration.ofNanos(time.nanos() - cachedBackup.startNanos());
     }
 
-    /** Returns whether the claim has expired, or is held by this node, which is not creating a backup now. */
+    /** Returns whether the claim has expired or was left over from a previous attempt by this node. */
     private boolean isStale(KeyValue claim) {
         if (claim.createRevision() != claimRevision) {
             claimRevision = claim.createRevision();
@@ -359,7 +361,7 @@ public final class Backups implements AutoCloseable {
             etcd.commit(
                     Transaction.begin()
                             .ifAbsent(keys.backupClaim())
-                            .ifModifiedAt(keys.latestBackup(), cached.modRevision())
+                            .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
                             .put(keys.backupClaim(), value, lease.get()),
                     CALL_TIMEOUT);
             // Always read the key: the condition also fails if a retry of this call has already succeeded.
@@ -407,7 +409,7 @@ public final class Backups implements AutoCloseable {
             // After data loss, an old backup may be the only copy of the lost writes.
             boolean deleteExpired = loss.equals(DataLoss.NONE);
             // An empty name selects the local member.
-            backup = files.create(members.find(""), localNode.member(), deleteExpired);
+            backup = files.create(memberFinder.find(""), localNode.member(), deleteExpired);
         } catch (EtcdException e) {
             throw new SnapshotException(e.getMessage(), e);
         }
@@ -446,7 +448,7 @@ public final class Backups implements AutoCloseable {
         try {
             etcd.commit(
                     Transaction.begin()
-                            .ifModifiedAt(keys.latestBackup(), cached.modRevision())
+                            .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
                             .put(keys.latestBackup(), VersionedJson.write(latest)),
                     CALL_TIMEOUT);
         } catch (EtcdException e) {
@@ -504,7 +506,7 @@ public final class Backups implements AutoCloseable {
         }
     }
 
-    /** Works without a quorum, when it may be the last chance for a backup. */
+    /** Creates an on-demand backup. Needs no claim, so that it also works after a loss of quorum. */
     private String backUpNow() throws SnapshotException {
         Optional<String> reason = findBlocker();
         if (reason.isPresent()) {
@@ -545,14 +547,14 @@ public final class Backups implements AutoCloseable {
      * Deletes the record of the latest backup if it refers to the corrupt one, so that a new backup is due immediately.
      */
     private void unpublish(Backup corruptBackup) {
-        String latestFile = cached.latest().map(LatestBackupRecord::file).orElse(null);
+        String latestFile = cachedBackup.latest().map(LatestBackupRecord::file).orElse(null);
         if (!corruptBackup.name().equals(latestFile)) {
             return;
         }
         try {
             etcd.commit(
                     Transaction.begin()
-                            .ifModifiedAt(keys.latestBackup(), cached.modRevision())
+                            .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
                             .delete(keys.latestBackup()),
                     CALL_TIMEOUT);
         } catch (EtcdException e) {
@@ -564,7 +566,7 @@ public final class Backups implements AutoCloseable {
 
     /** Returns the backups on this node and the latest backup of the cluster, both from cached state. */
     public BackupsView view() {
-        Optional<LatestBackupRecord> latest = cached.latest();
+        Optional<LatestBackupRecord> latest = cachedBackup.latest();
         return new BackupsView(
                 files.directory().toString(),
                 config.interval().map(Duration::toSeconds).orElse(null),
@@ -602,7 +604,7 @@ public final class Backups implements AutoCloseable {
     /**
      * The state of scheduled backups.
      *
-     * @param age the age of the latest backup or, if there is none, the time since this agent first noticed that
+     * @param age the age of the latest backup or, if there is none, the time since this agent detected its absence
      */
     public record BackupStatus(Duration interval, Duration age, boolean failing) {}
 
@@ -618,7 +620,8 @@ public final class Backups implements AutoCloseable {
         return status().map(status -> {
             double maxAgeSeconds = 2.0 * status.interval().toSeconds();
             boolean overdue = status.age().toSeconds() > maxAgeSeconds;
-            String latest = cached.latest()
+            String latest = cachedBackup
+                    .latest()
                     .map(backup -> "The latest backup of the cluster started at " + backup.startedAt() + " on "
                             + backup.host() + ".")
                     .orElse("The cluster has no recorded backup.");

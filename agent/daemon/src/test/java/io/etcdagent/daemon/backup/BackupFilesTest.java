@@ -145,7 +145,7 @@ class BackupFilesTest {
     /** The checksum is valid, so only the structural check finds the corruption. */
     @Test
     void create_corruptDatabase_failsAndKeepsExistingBackups() throws Exception {
-        Backup good = createBackup();
+        Backup validBackup = createBackup();
         now = now.plus(HOUR.multipliedBy(10));
         for (int offset = 3 * 4096; offset < 3 * 4096 + 16; offset++) {
             database[offset] = (byte) ~database[offset];
@@ -155,7 +155,7 @@ class BackupFilesTest {
                 assertThrows(SnapshotException.class, this::createBackup).getMessage();
 
         assertTrue(message.startsWith("The snapshot of http://127.0.0.1:2379 is corrupt and was discarded: "), message);
-        assertEquals(List.of(good), files.list());
+        assertEquals(List.of(validBackup), files.list());
         files.deleteTempFiles();
         assertEquals(1, countFiles());
     }
@@ -199,7 +199,7 @@ class BackupFilesTest {
 
     @Test
     void create_afterRebuild_keepsBackupOfPreviousCluster() throws Exception {
-        Backup before = createBackup();
+        Backup oldBackup = createBackup();
         memberId = new MemberId(8);
         database = new StoreWriter().member(memberId.hex()).put("a", "1").write();
         for (int day = 0; day < 4; day++) {
@@ -208,7 +208,7 @@ class BackupFilesTest {
         }
 
         assertEquals(
-                List.of("etcd-20261205T000000Z-r2.db", "etcd-20261204T000000Z-r2.db", before.name()), backupNames());
+                List.of("etcd-20261205T000000Z-r2.db", "etcd-20261204T000000Z-r2.db", oldBackup.name()), backupNames());
     }
 
     /** If the clock is set back by a year, the latest backup appears to be the oldest. */
@@ -229,9 +229,9 @@ class BackupFilesTest {
         Backup backup = createBackup();
         try (RandomAccessFile file = new RandomAccessFile(backup.file().toFile(), "rw")) {
             file.seek(file.length() - 5000);
-            int before = file.read();
+            int original = file.read();
             file.seek(file.length() - 5000);
-            file.write(before ^ 1);
+            file.write(original ^ 1);
         }
 
         String message = assertThrows(SnapshotException.class, () -> files.verify(backup))

@@ -38,17 +38,17 @@ class BackupsTest {
                 .toList();
     }
 
-    private static List<OptionalInt> order(int first, int second, int third) {
+    private static List<OptionalInt> expectedRanks(int first, int second, int third) {
         return List.of(OptionalInt.of(first), OptionalInt.of(second), OptionalInt.of(third));
     }
 
     @Test
     void rank_followersAlternateBeforeLeader() {
         ClusterFixture cluster = ClusterFixture.of(3);
-        assertEquals(order(2, 0, 1), ranks(cluster, 0));
-        assertEquals(order(2, 1, 0), ranks(cluster, 2));
-        assertEquals(order(2, 0, 1), ranks(cluster, 3));
-        assertEquals(order(2, 0, 1), ranks(cluster, 1));
+        assertEquals(expectedRanks(2, 0, 1), ranks(cluster, 0));
+        assertEquals(expectedRanks(2, 1, 0), ranks(cluster, 2));
+        assertEquals(expectedRanks(2, 0, 1), ranks(cluster, 3));
+        assertEquals(expectedRanks(2, 0, 1), ranks(cluster, 1));
     }
 
     @Test

@@ -87,7 +87,8 @@ final class RecoverGateCheck implements OperationGates {
      */
     List<GateView> evaluateBeforeJoining(OperationRequest request, ClusterView rebuiltView, FailureCause cause) {
         HealthObservation localObservation = observer.observe();
-        if (localObservation.unit().isPresent() && !localObservation.unit().get().isDown()) {
+        if (localObservation.unit().isPresent()
+                && !localObservation.unit().get().isDown()) {
             return List.of(RecoverGates.oldClusterStillRunning(
                     localEtcd.unit().manualCommands().unit()));
         }
