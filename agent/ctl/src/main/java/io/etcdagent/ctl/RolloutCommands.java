@@ -72,8 +72,9 @@ final class RolloutCommands {
         @Option(
                 names = "--window",
                 paramLabel = "WINDOW",
-                description = "Restart members only during this maintenance window: '02:00-05:00' (daily, local time)"
-                        + " or%n'Sat 02:00-05:00 UTC'. Remaining members wait for the next window")
+                description =
+                        "Restart members only during this window, such as 'Sat 02:00-05:00 UTC', or '02:00-05:00' (daily,"
+                                + " local time). Remaining members wait for the next window")
         private @Nullable String window;
 
         @Option(names = "--dry-run", description = "Show the plan without changing anything")

@@ -4,6 +4,7 @@ import static io.etcdagent.ctl.GoldenCluster.TIMEOUT;
 
 import io.etcdagent.ctl.GoldenCluster.Node;
 import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.DataQuery;
 import io.etcdagent.protocol.client.DataStream;
@@ -174,6 +175,10 @@ final class SingleMemberGoldenIT {
             curl(cluster, postJson + "-d @" + largeBody);
             String dryRun = postJson + "-H 'Idempotency-Key: k1' -d '{\"kind\":\"%s\",\"dryRun\":true}'";
             curl(dryRun.formatted("restart"));
+            Await.until(
+                    "the dry run has finished",
+                    TIMEOUT,
+                    () -> node.agent().client().operations().operations().get(0).state() != OperationState.RUNNING);
             cluster.comment("The key k1 was used for a restart before.");
             curl(cluster, dryRun.formatted("stop"));
             curl(cluster, "http://" + addresses.address(1) + ":2391/metrics -H 'Host: example.com'");
