@@ -26,9 +26,13 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
         return new Notice(summary, List.of(), List.of());
     }
 
-    /** Returns a copy with the given detail appended. A final period is added if it is missing. */
+    /**
+     * Returns a copy with the given detail appended. A missing final period is added, unless the detail contains a colon:
+     * the text after it may be a command or a path, which must stay exactly as it is.
+     */
     public Notice withDetail(String detail) {
-        return new Notice(summary, append(details, detail.endsWith(".") ? detail : detail + "."), next);
+        boolean isComplete = detail.endsWith(".") || detail.contains(": ");
+        return new Notice(summary, append(details, isComplete ? detail : detail + "."), next);
     }
 
     public Notice withDetails(List<String> additionalDetails) {

@@ -80,7 +80,7 @@ final class OperationCommands {
                         + " etcd, and waits until the member is healthy. Meanwhile, etcd-agentctl health shows the"
                         + " --reason on all nodes. Ctrl-C does not stop the restart; use cancel.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
-                        + " --allow-outage. To check in advance, run etcd-agentctl gates.",
+                        + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
             },
             footer = {
@@ -111,7 +111,7 @@ final class OperationCommands {
                 "Until you run start, no agent stops another member, and etcd-agentctl health shows the --reason on"
                         + " all nodes. If the host reboots, etcd may start automatically, but you must still run"
                         + " start before another member can be restarted.",
-                "Before replacing the disk, run systemctl disable etcd, so that a reboot does not start etcd without"
+                "Before replacing the disk, run 'systemctl disable etcd', so that a reboot does not start etcd without"
                         + " its data. Enable it again afterwards.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up."
             },
@@ -300,7 +300,7 @@ final class OperationCommands {
                 "Replace the local member if its data is lost or rolled back",
                 "The new member copies its data from the other members, and the old data is kept. This also works on"
                         + " a new host whose etcd has the name and peer URL of the lost member. To check whether"
-                        + " recovery is needed, run etcd-agentctl diagnose.",
+                        + " recovery is needed, run 'etcd-agentctl diagnose'.",
                 "The old member is removed permanently. Refused while the local member responds (run etcd-agentctl"
                         + " stop first), while another member is unhealthy, or without quorum (see rebuild). A"
                         + " recovery ends a previous stop.",

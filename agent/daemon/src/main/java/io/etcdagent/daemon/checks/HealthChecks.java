@@ -91,7 +91,7 @@ public record HealthChecks(
     public static List<String> imminentFailures(List<CheckView> checks) {
         return checks.stream()
                 .filter(check -> check.state() == CheckState.CRITICAL)
-                .map(check -> check.message() + " " + check.remedy() + ".")
+                .map(check -> check.message() + " " + check.remedy())
                 .toList();
     }
 
@@ -162,8 +162,8 @@ public record HealthChecks(
                 FileSize.format(disk.free()) + " of " + FileSize.format(disk.total()) + " is free on "
                         + disk.directory() + " (" + formatPercent(disk.freePercent()) + ", threshold "
                         + formatPercent(threshold(Check.DISK_FREE)) + ").",
-                "Check the disk usage: df -h " + disk.directory() + "; du -xh --max-depth=2 " + disk.directory()
-                        + " | sort -h. Enlarge the file system or delete unrelated files. Never delete anything in member/");
+                "Check the disk usage with 'df -h " + disk.directory() + "; du -xh --max-depth=2 " + disk.directory()
+                        + " | sort -h'. Enlarge the file system or delete unrelated files. Never delete anything in member/");
     }
 
     /** etcd counts the whole file against the quota, including free pages. */
@@ -198,8 +198,8 @@ public record HealthChecks(
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USE))
                         + ").",
                 "Find the largest keys: " + tablesCommand
-                        + ". Compact old revisions (etcdctl compact REVISION), then reclaim the space:"
-                        + " etcd-agentctl defragment --cluster. Alternatively, increase --quota-backend-bytes on all members");
+                        + ". Compact old revisions (etcdctl compact REVISION), then reclaim the space with"
+                        + " 'etcd-agentctl defragment --cluster'. Alternatively, increase --quota-backend-bytes on all members");
     }
 
     private CheckView fragmentation() {
@@ -340,8 +340,8 @@ public record HealthChecks(
                 "etcd has " + etcd.openFiles() + " of " + maxFiles + " usable file descriptors open ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.OPEN_FILES))
                         + ").",
-                "Set LimitNOFILE=65536 in the unit's [Service] section (systemctl edit etcd), then run:"
-                        + " etcd-agentctl restart. To list the connected clients, run: ss -tnp 'sport = :2379'");
+                "Set LimitNOFILE=65536 in the unit's [Service] section (systemctl edit etcd), then run"
+                        + " 'etcd-agentctl restart'. To list the connected clients, run: ss -tnp 'sport = :2379'");
     }
 
     /** Detects that the executable was replaced on disk, for example by a package upgrade. */

@@ -155,9 +155,9 @@ public record ClusterView(
 
         /** Returns the remedy for each possible cause. */
         public String remedy(String unit) {
-            return "Check the agent's endpoint with etcd-agent --check-config."
-                    + " If the whole cluster was restored or recreated, run: " + RollbackDetector.ACCEPT_COMMAND
-                    + ". If only this host was restored, run: " + OtherClusters.rejoinCommand(unit);
+            return "Check the agent's endpoint with 'etcd-agent --check-config'."
+                    + " If the whole cluster was restored or recreated, run '" + RollbackDetector.ACCEPT_COMMAND
+                    + "'. If only this host was restored, run: " + OtherClusters.rejoinCommand(unit);
         }
     }
 

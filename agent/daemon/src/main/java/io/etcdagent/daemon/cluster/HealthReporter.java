@@ -122,8 +122,8 @@ public final class HealthReporter {
         list.members().stream()
                 .filter(Member::learner)
                 .forEach(member -> reasons.add(member.label()
-                        + " is a learner that has not been promoted. To promote it, run: etcdctl member promote "
-                        + member.id().hex() + ". To remove it, run: etcdctl member remove "
+                        + " is a learner that has not been promoted. Promote it with 'etcdctl member promote "
+                        + member.id().hex() + "', or remove it with: etcdctl member remove "
                         + member.id().hex()));
         Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
         if (versions.size() > 1) {

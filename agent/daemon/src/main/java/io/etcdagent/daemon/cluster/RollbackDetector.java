@@ -346,7 +346,7 @@ public final class RollbackDetector implements AutoCloseable {
     /** Returns the commands that resolve the rollback of a member. */
     static String remedy(String memberName) {
         return "Replace " + memberName + ", which may be missing acknowledged writes and may have voted twice."
-                + " On its host, run: etcd-agentctl diagnose, then etcd-agentctl stop, then etcd-agentctl recover."
+                + " On its host, run 'etcd-agentctl diagnose', then 'etcd-agentctl stop', then 'etcd-agentctl recover'."
                 + " If the restore was intended, run instead: " + ACCEPT_COMMAND;
     }
 

@@ -66,8 +66,9 @@ public record TlsAdvice(TlsFailure failure, String cause) {
             case SERVER_INVALID ->
                 "Reissue the certificate with all names and addresses of the member. etcd reloads it without a restart";
             case STALE_CA ->
-                "If a short outage is acceptable, run on all affected hosts at once: systemctl restart " + unit
-                        + ". Otherwise, restore the previous CA, certificates and keys. " + CA_ROTATION_STEPS;
+                "If a short outage is acceptable, run 'systemctl restart " + unit
+                        + "' on all affected hosts at the same time. Otherwise, restore the previous CA, certificates and keys. "
+                        + CA_ROTATION_STEPS;
             case NOT_TLS -> "Compare the listen and advertise URLs: etcd-agent --check-config";
         };
     }

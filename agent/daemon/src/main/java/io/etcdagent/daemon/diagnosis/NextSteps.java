@@ -33,7 +33,7 @@ final class NextSteps {
     /** Suggests a start, unless it could bootstrap an empty cluster or revive one that was rebuilt. */
     static String start(Evidence evidence) {
         if (OtherClusters.findSuccessor(evidence.cluster()).isPresent()) {
-            return "Another cluster has replaced this one. To return to this cluster, stop etcd on the hosts of the other one, then run etcd-agentctl start here. To join the other cluster: "
+            return "Another cluster has replaced this one. To return to this cluster, stop etcd on the hosts of the other one, then run 'etcd-agentctl start' here. To join the other cluster: "
                     + OtherClusters.joinCommand(evidence.node().unitName());
         }
         if (!DiskEvidence.dataPresent(evidence).isUnmet()) {
@@ -49,8 +49,8 @@ final class NextSteps {
         }
         return evidence.previouslyJoined().isMet()
                 ? "Check again: etcd-agentctl diagnose"
-                : "{data} contains no data. If this host was a member, replace it with " + RECOVER
-                        + ". Only if you intend to create a new cluster: systemctl start --no-block {unit}";
+                : "{data} contains no data. If this host was a member, replace it with '" + RECOVER
+                        + "'. Only if you intend to create a new cluster: systemctl start --no-block {unit}";
     }
 
     /**

@@ -189,7 +189,7 @@ final class DataCheck {
     /** Suggests how to replace lost data. A running etcd keeps deleted files open and serves them until it stops. */
     private static String replaceAdvice(NextStart nextStart, ClusterView cluster) {
         if (cluster.members().isEmpty()) {
-            return "If the cluster's data is lost, run etcd-agentctl rebuild --backup FILE. Only if you intend to create a new cluster: systemctl start "
+            return "If the cluster's data is lost, run 'etcd-agentctl rebuild --backup FILE'. Only if you intend to create a new cluster: systemctl start "
                     + nextStart.unit();
         }
         if (nextStart.runningSettings().isPresent()
@@ -219,8 +219,8 @@ final class DataCheck {
                     Kind.WRONG_DATA,
                     "The data in " + directory + " belongs to cluster " + clusterId.hex()
                             + ", but this node belongs to cluster " + expectedClusterId.hex() + ".",
-                    "Restore this member's data. If all members were restored from the same snapshot, run on each host: systemctl start --no-block "
-                            + nextStart.unit() + ". " + replaceAdvice(nextStart, cluster)));
+                    "Restore this member's data. If all members were restored from the same snapshot, run 'systemctl start --no-block "
+                            + nextStart.unit() + "' on each host. " + replaceAdvice(nextStart, cluster)));
         }
         List<URI> urls =
                 nextStart.settings().urls("initial-advertise-peer-urls").value();

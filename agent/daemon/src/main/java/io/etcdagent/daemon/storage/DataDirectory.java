@@ -104,10 +104,10 @@ public final class DataDirectory {
             return;
         }
         throw new IOException(reason
-                + ". Run as root: /usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent. This is also"
+                + ". As root, run '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'. This is also"
                 + " required if the directory was replaced after the agent started. If the error persists, check the directory's"
                 + " owner and mode, and add ReadWritePaths=" + parent
-                + " to the [Service] section with: systemctl edit etcd-agent");
+                + " to the [Service] section with 'systemctl edit etcd-agent'");
     }
 
     /**

@@ -1,0 +1,23 @@
+package io.etcdagent.protocol;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.util.List;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class NoticeTest {
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "The lock is held | The lock is held.",
+                "The lock is held. | The lock is held.",
+                "To fix this, run: systemctl edit etcd-agent | To fix this, run: systemctl edit etcd-agent",
+                "The old data is kept in: /var/lib/etcd/old | The old data is kept in: /var/lib/etcd/old"
+            })
+    void withDetail_addsPeriodExceptAfterCommandOrPath(String detail, String expected) {
+        assertEquals(List.of(expected), Notice.of("Failed.").withDetail(detail).details());
+    }
+}
