@@ -10,6 +10,7 @@ import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -254,7 +255,9 @@ final class RebuildIT {
 
         OperationView joinResult = second.awaitResult(submitWithRetry(second, recoverRequest(false)));
         assertSucceeded(joinResult);
-        assertTrue(joinResult.message().contains("is newer than the source of the rebuild"), joinResult.message());
+        Notice notice = Objects.requireNonNull(joinResult.notice());
+        assertTrue(notice.details().get(0).contains("is newer than the source of the rebuild"), notice.text());
+        assertEquals(List.of(), notice.next(), "must not suggest deleting the old data");
         assertEquals(2, memberCount());
     }
 

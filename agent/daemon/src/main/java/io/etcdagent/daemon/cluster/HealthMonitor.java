@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -23,6 +24,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -99,7 +102,11 @@ public final class HealthMonitor implements AutoCloseable {
     private record Waiter(Purpose purpose, Time.Signal checkFinished) {}
     /** The parts of the cluster's health whose changes are logged. Excludes the messages, which contain timings. */
     private record HealthSummary(
-            Verdict verdict, int reasonCount, Map<MemberId, MemberVerdict> unhealthyMembers, List<Alarm> alarms) {
+            Verdict verdict,
+            int reasonCount,
+            Set<MemberId> reportedLeaders,
+            Map<MemberId, MemberVerdict> unhealthyMembers,
+            List<Alarm> alarms) {
 
         static HealthSummary of(ClusterHealth health, ClusterView view) {
             Map<MemberId, MemberVerdict> unhealthyMembers = new HashMap<>();
@@ -109,7 +116,12 @@ public final class HealthMonitor implements AutoCloseable {
                     unhealthyMembers.put(observation.member().id(), verdict);
                 }
             }
-            return new HealthSummary(health.verdict(), health.reasons().size(), unhealthyMembers, view.alarms());
+            return new HealthSummary(
+                    health.verdict(),
+                    health.reasons().size(),
+                    view.statuses().map(MemberStatus::leader).collect(Collectors.toSet()),
+                    unhealthyMembers,
+                    view.alarms());
         }
     }
 

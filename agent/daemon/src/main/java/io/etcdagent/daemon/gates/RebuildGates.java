@@ -179,16 +179,16 @@ public final class RebuildGates {
                     new NextStep("If it is the rebuilt cluster, join it", OtherClusters.joinCommand(unit)));
         }
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
-        NextStep stopEtcd = new NextStep(
-                "To rebuild anyway, first stop etcd on "
-                        + (runningPeers.isEmpty() ? "this host" : join(runningPeers, Peer::label)),
-                "systemctl stop " + unit);
+        String runningHosts = runningPeers.isEmpty() ? "this host" : join(runningPeers, Peer::label);
+        String stopCommand = "systemctl stop " + unit;
         List<Member> servingVoters = cluster.servingVoters();
         if (!servingVoters.isEmpty()) {
             return fail(
                     "The cluster has a quorum: linearizable reads succeed on " + labels(servingVoters) + ".",
                     new NextStep("To replace only this member", "etcd-agentctl recover"),
-                    stopEtcd);
+                    new NextStep(
+                            "To restore the whole cluster from a backup, first stop etcd on " + runningHosts,
+                            stopCommand));
         }
         long runningVoters = runningPeers.stream().filter(Peer::voter).count()
                 + (context.local().aliveVoter() ? 1 : 0);
@@ -199,7 +199,7 @@ public final class RebuildGates {
                     new NextStep(
                             "To find out why reads fail (certificates, authentication, slow disk)",
                             "etcd-agentctl diagnose"),
-                    stopEtcd);
+                    new NextStep("To rebuild anyway, first stop etcd on " + runningHosts, stopCommand));
         }
         return pass("Running voters: " + runningVoters + " (the quorum is " + context.quorum() + ").");
     }

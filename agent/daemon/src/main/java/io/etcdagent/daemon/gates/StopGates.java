@@ -20,6 +20,7 @@ import static io.etcdagent.daemon.gates.GateResult.pass;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -256,14 +257,17 @@ public final class StopGates {
         List<Member> rolledBackVoters = others.voters().stream()
                 .filter(member -> others.cluster().rolledBackMembers().containsKey(member.id()))
                 .toList();
-        return rolledBackVoters.isEmpty()
-                ? fail(others.describeUnhealthyVoters(), others.diagnoseUnhealthyVoters())
-                : fail(
-                        others.describeUnhealthyVoters(),
-                        others.diagnoseUnhealthyVoters(),
-                        new NextStep(
-                                "To replace the rolled-back members, run on one host at a time",
-                                "etcd-agentctl recover"));
+        if (rolledBackVoters.isEmpty()) {
+            return fail(others.describeUnhealthyVoters(), others.diagnoseUnhealthyVoters());
+        }
+        return fail(
+                others.describeUnhealthyVoters()
+                        + " A rolled-back member may be missing acknowledged writes and may have voted twice.",
+                others.diagnoseUnhealthyVoters(),
+                new NextStep(
+                        "To replace a rolled-back member, run on its host",
+                        "etcd-agentctl stop; etcd-agentctl recover"),
+                new NextStep("If the restore was intended, run on its host instead", RollbackDetector.ACCEPT_COMMAND));
     }
 
     /**

@@ -302,7 +302,8 @@ class StopGatesTest extends AbstractGatesTest {
                 threeMembers().rolledBack(2),
                 GateId.OTHERS_HEALTHY,
                 "m2 (8000000000000002) was rolled back",
-                "etcd-agentctl recover");
+                "etcd-agentctl stop; etcd-agentctl recover",
+                RollbackDetector.ACCEPT_COMMAND);
         assertMessages(
                 threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),
                 GateId.ONE_LEADER,

@@ -88,6 +88,10 @@ public final class TestEngine {
         return connections;
     }
 
+    public Coordination coordination() {
+        return coordination;
+    }
+
     public MemberLifecycle lifecycle() {
         return lifecycle;
     }

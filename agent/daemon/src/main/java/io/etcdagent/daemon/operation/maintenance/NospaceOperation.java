@@ -139,7 +139,8 @@ final class NospaceOperation extends Operation {
             reportPlan(requireGates());
             return dryRunResult(List.of());
         } catch (OperationAbortedException e) {
-            return e.toResult(run.request().kind());
+            OperationResult result = e.toResult(run.request().kind());
+            return result.gates().isEmpty() ? result : dryRunResult(result.gates());
         }
     }
 
@@ -149,6 +150,20 @@ final class NospaceOperation extends Operation {
                 .withDetail(cause)
                 .withDetail("The history was compacted, and " + defragmentedCount
                         + (defragmentedCount == 1 ? " member was" : " members were") + " defragmented.");
+    }
+
+    /** Returns the notice for a failure while a member is being defragmented, when the count is not final. */
+    private static Notice notClearedNotice(String cause) {
+        return Notice.of("The alarm was not cleared.").withDetail(cause).withDetail("The history was compacted.");
+    }
+
+    /** Like {@link OperationRun#enterPhase}, but a failure does not claim that nothing was changed. */
+    private void enterPhaseAfterCompaction(Phase phase, String message) throws OperationAbortedException {
+        try {
+            run.enterPhase(phase, message);
+        } catch (OperationAbortedException e) {
+            throw retryableFailure(notClearedNotice(String.valueOf(e.getMessage())), List.of());
+        }
     }
 
     private static OperationAbortedException retryableFailure(Notice notice, List<GateView> failedGates) {
@@ -307,7 +322,7 @@ final class NospaceOperation extends Operation {
 
     /** Defragments the voters one at a time, and returns the number of defragmented members. */
     private int defragmentAll() throws OperationAbortedException, InterruptedException {
-        run.enterPhase(Phase.DEFRAGMENT, "defragmenting the members one at a time");
+        enterPhaseAfterCompaction(Phase.DEFRAGMENT, "defragmenting the members one at a time");
         Set<MemberId> visited = new HashSet<>();
         int defragmentedCount = 0;
         while (true) {
@@ -348,13 +363,11 @@ final class NospaceOperation extends Operation {
                 return false;
             }
             error = DefragmentOperation.defragment(member, label, status, run);
-            awaitAllHealthy(label, error, defragmentedCount);
+            awaitAllHealthy(label, error);
             sizeAfter = member.status(CALL_TIMEOUT).dbSize();
         } catch (EtcdException e) {
             throw retryableFailure(
-                    notClearedNotice(
-                            "Cannot read the size of the database file of " + label + ": " + e.getMessage(),
-                            defragmentedCount),
+                    notClearedNotice("Cannot read the size of the database file of " + label + ": " + e.getMessage()),
                     List.of());
         }
         if (error.isPresent() && sizeAfter >= sizeBefore) {
@@ -419,7 +432,7 @@ final class NospaceOperation extends Operation {
         });
     }
 
-    private void awaitAllHealthy(String label, Optional<String> error, int defragmentedCount)
+    private void awaitAllHealthy(String label, Optional<String> error)
             throws OperationAbortedException, InterruptedException {
         List<GateView> failedGates = run.poller(POLL_INTERVAL)
                 .poll(
@@ -430,9 +443,7 @@ final class NospaceOperation extends Operation {
         if (!failedGates.isEmpty()) {
             String cause = "The cluster is not healthy " + verifyTimeout.toSeconds()
                     + " s after the defragmentation of " + label + ".";
-            throw retryableFailure(
-                    DefragmentOperation.withRequestError(notClearedNotice(cause, defragmentedCount), error),
-                    failedGates);
+            throw retryableFailure(DefragmentOperation.withRequestError(notClearedNotice(cause), error), failedGates);
         }
     }
 
@@ -462,7 +473,7 @@ final class NospaceOperation extends Operation {
 
     private OperationResult disarm(ClusterView cluster, long sizeBefore, long compactRevision)
             throws OperationAbortedException {
-        run.enterPhase(Phase.CLEANUP, "disarming the alarms and testing a write on every member");
+        enterPhaseAfterCompaction(Phase.CLEANUP, "disarming the alarms and testing a write on every member");
         try {
             for (Alarm alarm : cluster.alarms()) {
                 etcd.call(CALL_TIMEOUT, (member, timeout) -> {

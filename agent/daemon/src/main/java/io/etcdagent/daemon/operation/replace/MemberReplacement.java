@@ -103,6 +103,8 @@ final class MemberReplacement {
     private volatile boolean awaitingAcknowledgement;
     private volatile boolean acknowledged;
 
+    private boolean oldDataNeeded;
+
     MemberReplacement(
             OperationRun run,
             LocalEtcd localEtcd,
@@ -489,6 +491,11 @@ final class MemberReplacement {
         }
     }
 
+    /** Omits the command that deletes the old data from the result, because that data may have unique writes. */
+    void keepOldData() {
+        oldDataNeeded = true;
+    }
+
     private String replacedMessage() {
         return run.node().label() + " has replaced "
                 + plan().removed().map(id -> "member " + id.hex()).orElse("a previously removed member");
@@ -497,10 +504,10 @@ final class MemberReplacement {
     private OperationResult finish(OperationState state, Notice outcome) {
         List<Path> oldDataPaths = oldDataPaths();
         Notice notice = outcome.withDetails(oldDataPaths.stream()
-                        .map(path -> "The old data is kept in " + path)
+                        .map(path -> "The old data is kept in: " + path)
                         .toList())
-                .withDetail("A snapshot from before the recovery is kept in " + memberData.snapshotPath(run.id()));
-        if (!oldDataPaths.isEmpty()) {
+                .withDetail("A snapshot from before the recovery is kept in: " + memberData.snapshotPath(run.id()));
+        if (!oldDataPaths.isEmpty() && !oldDataNeeded) {
             notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths));
         }
         return run.finish(

@@ -203,7 +203,7 @@ public final class RebuildCheck {
         }
         return new PreStopState(
                 aliveVoter,
-                member.map(this::revision).orElse(0L),
+                member.map(this::readRevision).orElse(0L),
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L));
     }
 
@@ -221,7 +221,7 @@ public final class RebuildCheck {
                         peer.status()
                                 .map(status -> OptionalLong.of(status.raftIndex()))
                                 .orElse(OptionalLong.empty()),
-                        toOptionalRevision(revision(peer))))
+                        toOptionalRevision(readRevision(peer))))
                 .toList();
     }
 
@@ -235,7 +235,7 @@ public final class RebuildCheck {
     }
 
     /** Reads the revision of a member without a quorum, and returns 0 if that fails. */
-    private long revision(MemberObservation member) {
+    private long readRevision(MemberObservation member) {
         if (member.status().isEmpty()) {
             return 0;
         }

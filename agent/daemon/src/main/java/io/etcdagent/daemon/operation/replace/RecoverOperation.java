@@ -121,8 +121,11 @@ final class RecoverOperation extends Operation {
             ReplacementPlan plan = plan();
             // Check again, because the stop changes the cluster if the member was in fact alive.
             stop.recheckAndCommit();
+            if (warning.isPresent()) {
+                replacement.keepOldData();
+            }
             OperationResult result = replacement.start(plan);
-            return warning.map(result::withDetail).orElse(result);
+            return warning.isPresent() ? withDataWarning(result, warning.get()) : result;
         } catch (OperationAbortedException e) {
             OperationResult result = procedure.undo(run, e);
             stop.releaseLock();
@@ -134,6 +137,14 @@ final class RecoverOperation extends Operation {
         } finally {
             stop.releaseLock();
         }
+    }
+
+    /** Puts the warning before the other details. */
+    static OperationResult withDataWarning(OperationResult result, String warning) {
+        Notice notice = result.notice();
+        return result.withNotice(new Notice(notice.summary(), List.of(), notice.next())
+                .withDetail(warning)
+                .withDetails(notice.details()));
     }
 
     // ---- before the point of no return ----

@@ -18,6 +18,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ResumableProcedure;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -99,12 +100,21 @@ abstract class ReplacementProcedure implements ResumableProcedure {
             try {
                 lifecycle.starter().start();
             } catch (HarmfulStartException e) {
-                run.reportProgress("etcd was not restarted. " + e.getMessage());
+                return withEtcdDown(run.undo(reason), e);
             } catch (UnitException e) {
                 // systemd may still stop the unit. Crash recovery undoes the rest once a start is accepted.
                 return reason.toResult(kind()).withPendingCleanup("Cannot start etcd again yet: " + e.getMessage());
             }
         }
         return run.undo(reason);
+    }
+
+    /** Replaces the summary of an undone operation, which would otherwise claim that nothing was changed. */
+    private OperationResult withEtcdDown(OperationResult result, HarmfulStartException cause) {
+        String summary = kind().displayName() + " " + result.state().wireName() + ". etcd was stopped and stays down.";
+        return result.withNotice(
+                new Notice(summary, result.notice().details(), result.notice().next())
+                        .withDetail("Cannot start etcd safely: " + cause.getMessage())
+                        .withNext("After fixing the cause", "etcd-agentctl start"));
     }
 }
