@@ -886,12 +886,12 @@ components:
 
     Phase:
       description: |
-        The phases of an operation, in execution order. A defragmentation runs defragment instead of arm-timer through
+        The phases of an operation, in execution order. A defragmentation runs defragment instead of rescue-timer through
         start. clear-alarm runs check, record, compact, defragment and cleanup. snapshot, remove, move-aside, add,
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
         cleanup.
       type: string
-      enum: [queue, check, move-leader, snapshot, record, compact, defragment, arm-timer, stop, hook, remove, move-aside, add, start, catch-up, promote, verify, compare, cleanup]
+      enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, remove, move-aside, add, start, catch-up, promote, verify, compare, cleanup]
 
     OperationKind:
       description: |

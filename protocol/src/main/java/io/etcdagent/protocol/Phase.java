@@ -20,11 +20,11 @@ public enum Phase implements WireEnum {
     /** Compact old revisions (NOSPACE cleanup only). */
     COMPACT,
 
-    /** Defragment the database. This replaces the phases from {@link #ARM_TIMER} to {@link #START}. */
+    /** Defragment the database. This replaces the phases from {@link #RESCUE_TIMER} to {@link #START}. */
     DEFRAGMENT,
 
     /** Arm the rescue timer, which starts etcd if the agent dies. */
-    ARM_TIMER,
+    RESCUE_TIMER,
 
     /** Stop etcd. */
     STOP,

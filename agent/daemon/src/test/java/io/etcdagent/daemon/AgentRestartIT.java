@@ -53,7 +53,7 @@ final class AgentRestartIT {
                         Phase.CHECK,
                         Phase.MOVE_LEADER,
                         Phase.RECORD,
-                        Phase.ARM_TIMER,
+                        Phase.RESCUE_TIMER,
                         Phase.STOP,
                         Phase.START,
                         Phase.VERIFY,

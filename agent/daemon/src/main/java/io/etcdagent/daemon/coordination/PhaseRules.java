@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.coordination;
 
 import static io.etcdagent.protocol.Phase.ADD;
-import static io.etcdagent.protocol.Phase.ARM_TIMER;
 import static io.etcdagent.protocol.Phase.CATCH_UP;
 import static io.etcdagent.protocol.Phase.CLEANUP;
 import static io.etcdagent.protocol.Phase.COMPACT;
@@ -11,6 +10,7 @@ import static io.etcdagent.protocol.Phase.HOOK;
 import static io.etcdagent.protocol.Phase.MOVE_ASIDE;
 import static io.etcdagent.protocol.Phase.PROMOTE;
 import static io.etcdagent.protocol.Phase.REMOVE;
+import static io.etcdagent.protocol.Phase.RESCUE_TIMER;
 import static io.etcdagent.protocol.Phase.START;
 import static io.etcdagent.protocol.Phase.STOP;
 import static io.etcdagent.protocol.Phase.VERIFY;
@@ -32,7 +32,7 @@ public final class PhaseRules {
     private static final Set<Phase> START_REACHED = EnumSet.of(START, CATCH_UP, PROMOTE, VERIFY, COMPARE, CLEANUP);
     private static final Set<Phase> REPLACEMENT_COMMITTED = union(START_REACHED, REMOVE, MOVE_ASIDE, ADD);
     private static final Set<Phase> STOP_REACHED = union(REPLACEMENT_COMMITTED, STOP, HOOK);
-    private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, ARM_TIMER);
+    private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, RESCUE_TIMER);
     private static final Set<Phase> MAINTENANCE_REACHED = union(TIMER_REACHED, COMPACT, DEFRAGMENT);
 
     private PhaseRules() {}

@@ -252,7 +252,7 @@ public final class SafeStop {
      * @param maxStopDelay how soon etcd must be stopped, so that the timer cannot elapse before the stop
      */
     public void armRescueTimer(Duration maxStopDelay) throws OperationAbortedException {
-        run.enterPhase(Phase.ARM_TIMER, rescueTimer().description());
+        run.enterPhase(Phase.RESCUE_TIMER, rescueTimer().description());
         run.timerRenewal().markArmed();
         stopDeadline = run.time().after(maxStopDelay);
         try {
@@ -264,7 +264,7 @@ public final class SafeStop {
 
     /** Disarms a rescue timer that a previous operation may have left armed, which would start the stopped member. */
     void disarmRescueTimer() throws OperationAbortedException {
-        run.enterPhase(Phase.ARM_TIMER, "disarming the rescue timer, so that etcd stays down");
+        run.enterPhase(Phase.RESCUE_TIMER, "disarming the rescue timer, so that etcd stays down");
         try {
             rescueTimer().disarm();
         } catch (UnitException e) {

@@ -102,7 +102,7 @@ class UnitInvocationTest {
                 withOperation("agent start after maintenance", starting, A_STOPPED, B_RUNNING, null),
                 withOperation(
                         "manual stop before the stop phase",
-                        restart(RUNNING, Phase.ARM_TIMER),
+                        restart(RUNNING, Phase.RESCUE_TIMER),
                         A_RUNNING,
                         A_STOPPED,
                         STOPPED),

@@ -32,7 +32,7 @@ class PhaseRulesTest {
             RECORD       - - - - - - -
             COMPACT      x - - - - - -
             DEFRAGMENT   x - - - - - -
-            ARM_TIMER    x x - - - - -
+            RESCUE_TIMER    x x - - - - -
             STOP         x x x - x - -
             HOOK         x x x x x - -
             REMOVE       x x x x - x -

@@ -131,7 +131,7 @@ class CrashRecoveryIT {
     /** The member may have been unhealthy before the restart, and the record would block another attempt. */
     @Test
     void reconcile_unaffectedUnhealthyMember_removesRecord() throws Exception {
-        simulateCrash(OperationKind.RESTART, Phase.ARM_TIMER);
+        simulateCrash(OperationKind.RESTART, Phase.RESCUE_TIMER);
         assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
         assertFalse(fixture.hasRecord());
         assertEquals(1, unit.disarmCount());
