@@ -15,9 +15,9 @@ Installs missing tools, builds everything, and runs the tests, two jobs at a tim
 and the package on hosts with a real systemd, with etcd 3.4 and 3.5. Takes about 12 minutes on two CPUs, and longer if
 the native binary has to be rebuilt.
 
-  --all        also run the long tests: all Java tests; the default ones with etcd 3.4 on the latest installed JDK;
-               the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; problems reported
-               by operators; concurrent and interrupted quickstarts. Takes about 45 minutes.
+  --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
+               the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; regression tests
+               for issues reported by operators; concurrent and interrupted quickstarts. Takes about 45 minutes.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. The fault matrix, the
                quickstart and the host tests use the output of the jobs "build" and "packages", so rerun those first
                after a change. Arguments select part of a job, for example:
@@ -54,10 +54,10 @@ always  hosts  kubespray        7  root,packages,fetch
 all     hosts  five-hosts      10  root,packages,fetch
 all     hosts  etcd-3.3         6  root,packages,fetch
 all     hosts  etcd-3.7         9  root,packages,fetch
-all     hosts  cases            9  root,packages,fetch
+all     hosts  regressions      9  root,packages,fetch
 all     any    faults          26  build,fetch
 short   hosts  quickstart       4  build,fetch
-all     any    quickstarts      8  build,fetch
+all     any    all-quickstart    8  build,fetch
 always  hosts  lint             5  -
 END
 }
@@ -139,7 +139,7 @@ job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
 # Debian release, and building 3.6 or 3.7 requires Go.
 run_host_tests_with() { if etcd_directory "$1"; then run_host_tests --etcd "$@"; else return "$exit_skipped"; fi; }
 
-job_cases() { bash "$out/packages/packaging/tests/hosts/cases.sh" "$@"; }
+job_regressions() { bash "$out/packages/packaging/tests/hosts/cases.sh" "$@"; }
 
 # Uses a shorter timeout than the job's, so that the log lists the scenarios that were not run.
 run_host_tests() {
@@ -148,8 +148,8 @@ run_host_tests() {
     bash "$out/packages/packaging/tests/hosts/test.sh" --limit $((minutes - 1)) "$@"
 }
 
-job_quickstart() { root=$out/packages && with_temp_directory test_keep "$(etcd_directory 3.5)"; }
-job_quickstarts() { root=$out/packages && test_concurrent_runs && with_temp_directory test_interrupt "$(etcd_directory 3.5)"; }
+job_quickstart() { root=$out/packages && with_temp_directory test_keep_option "$(etcd_directory 3.5)"; }
+job_all-quickstart() { root=$out/packages && test_concurrent_runs && with_temp_directory test_interrupt "$(etcd_directory 3.5)"; }
 
 # --- Scheduler -------------------------------------------------------------------------------------
 

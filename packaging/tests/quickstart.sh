@@ -24,8 +24,8 @@ quickstart() {
     TMPDIR=$directory/tmp env --default-signal=INT bash "$root/packaging/quickstart.sh" "$@"
 }
 
-# test_keep DIRECTORY ETCD: --keep restarts all members and leaves a working cluster, which --stop removes.
-test_keep() {
+# test_keep_option DIRECTORY ETCD: --keep restarts all members and leaves a working cluster, which --stop removes.
+test_keep_option() {
     local directory=$1 etcd=$2 cluster status=0
     quickstart "$directory" --etcd "$etcd" --keep >"$directory/out" 2>&1 || status=1
     cat "$directory/out" >&2
@@ -67,9 +67,9 @@ test_interrupt() {
 # Two concurrent quickstarts with different etcd versions do not interfere.
 test_concurrent_runs() {
     local pid status=0
-    with_temp_directory test_keep "$(etcd_directory 3.4)" &
+    with_temp_directory test_keep_option "$(etcd_directory 3.4)" &
     pid=$!
-    with_temp_directory test_keep "$(etcd_directory 3.5)" || status=1
+    with_temp_directory test_keep_option "$(etcd_directory 3.5)" || status=1
     wait "$pid" || status=1
     return "$status"
 }
