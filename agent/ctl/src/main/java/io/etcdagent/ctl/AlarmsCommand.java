@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.member;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.AlarmsView;
@@ -44,7 +44,7 @@ class AlarmsCommand implements Subcommand {
             lines.add(Color.RED.apply(alarm.alarm()) + " on "
                     + (alarm.memberName().isEmpty()
                             ? alarm.memberId() + " (not a member)"
-                            : member(alarm.memberName(), alarm.memberId())));
+                            : formatMember(alarm.memberName(), alarm.memberId())));
             lines.add("  " + alarm.description());
             lines.add("  " + alarm.remedy());
         }

@@ -72,24 +72,24 @@ final class AuthCommands {
         }
 
         private static String formatKeyRange(PermissionView permission) {
-            byte[] from = Base64.getDecoder().decode(permission.key());
+            byte[] start = Base64.getDecoder().decode(permission.key());
             byte[] end = Base64.getDecoder().decode(permission.rangeEnd());
-            String startKey = KeyFormat.format(from);
+            String startKey = KeyFormat.format(start);
             if (end.length == 0) {
                 return startKey;
             }
             if (end.length == 1 && end[0] == 0) {
-                return Arrays.equals(from, end) ? "all keys" : ">= " + startKey;
+                return Arrays.equals(start, end) ? "all keys" : ">= " + startKey;
             }
-            return isPrefix(from, end) ? startKey + "*" : "[" + startKey + ", " + KeyFormat.format(end) + ")";
+            return isPrefix(start, end) ? startKey + "*" : "[" + startKey + ", " + KeyFormat.format(end) + ")";
         }
 
         /** Returns whether the range covers exactly the keys with the prefix {@code from}. */
-        private static boolean isPrefix(byte[] from, byte[] end) {
+        private static boolean isPrefix(byte[] start, byte[] end) {
             int last = end.length - 1;
-            return from.length == end.length
-                    && Arrays.equals(from, 0, last, end, 0, last)
-                    && (from[last] & 0xff) + 1 == (end[last] & 0xff);
+            return start.length == end.length
+                    && Arrays.equals(start, 0, last, end, 0, last)
+                    && (start[last] & 0xff) + 1 == (end[last] & 0xff);
         }
     }
 }

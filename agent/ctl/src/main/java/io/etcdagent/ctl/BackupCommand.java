@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.duration;
+import static io.etcdagent.ctl.terminal.Text.formatDuration;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
@@ -53,7 +53,7 @@ class BackupCommand implements Subcommand {
             lines.add("No backups are scheduled. To schedule them, set ETCD_AGENT_BACKUP_INTERVAL.");
         } else {
             lines.add(describeLatest(view.latest()));
-            lines.add("Backup interval: " + duration(Duration.ofSeconds(interval)));
+            lines.add("Backup interval: " + formatDuration(Duration.ofSeconds(interval)));
         }
         if (view.backups().isEmpty()) {
             lines.add("No backups in " + view.directory() + " on this node.");
@@ -81,7 +81,7 @@ class BackupCommand implements Subcommand {
         return latest == null
                 ? Color.YELLOW.apply("No backup of the cluster has been recorded.")
                 : "Latest backup of the cluster: " + latest.file() + " on " + latest.host() + ", "
-                        + duration(Duration.ofSeconds(latest.ageSeconds())) + " old";
+                        + formatDuration(Duration.ofSeconds(latest.ageSeconds())) + " old";
     }
 
     @Command(
@@ -125,12 +125,12 @@ class BackupCommand implements Subcommand {
     /** Starts a backup task and waits until it finishes, which can take minutes for a large database. */
     private static ExitCode runTask(EtcdAgentCtl ctl, BackupRequest request)
             throws AgentException, CommandException, InterruptedException {
-        BackupTask started = requireTask(ctl.request(agent -> agent.startBackup(request)));
-        BackupTask task = started;
+        BackupTask initialTask = requireTask(ctl.request(agent -> agent.startBackup(request)));
+        BackupTask task = initialTask;
         while (task.state() == OperationState.RUNNING) {
             TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL_MILLIS);
             task = requireTask(ctl.agent().backups());
-            if (!task.id().equals(started.id())) {
+            if (!task.id().equals(initialTask.id())) {
                 throw agentRestarted();
             }
         }

@@ -342,7 +342,7 @@ final class DbCommand {
 
     @FunctionalInterface
     private interface ResultPrinter<T> {
-        /** Prints a result, which lacks the parts listed in {@code corruptions}. */
+        /** Prints a result, which is incomplete if {@code corruptions} is not empty. */
         ExitCode print(T result, CorruptionCollector corruptions) throws AgentException, CommandException;
     }
 
@@ -356,7 +356,7 @@ final class DbCommand {
         try {
             result = MvccStore.read(file, query);
         } catch (NoSuchFileException e) {
-            throw usage(e.getFile() + " does not exist.");
+            throw new CommandException(ExitCode.USAGE, Notice.of(e.getFile() + " does not exist."), e);
         } catch (AccessDeniedException e) {
             throw CommandException.accessDenied(e);
         } catch (IOException | CorruptionException e) {
@@ -376,7 +376,7 @@ final class DbCommand {
                                 "etcd-agentctl db check --file " + ShellWords.quote(file.toString())));
     }
 
-    /** Formats the first corruptions of a file, followed by the number of the remaining ones. */
+    /** Formats the given corruptions, followed by the number of omitted ones. */
     private static List<String> formatCorruptions(List<Corruption> corruptions, long count) {
         List<String> lines = new ArrayList<>();
         corruptions.forEach(corruption -> lines.add("Offset " + corruption.offset() + ": " + corruption.problem()));
@@ -404,7 +404,7 @@ final class DbCommand {
 
     private static InspectLine toTableLine(PrefixSizes.Size size) {
         return InspectLine.of(new TableView(
-                base64(size.prefix()),
+                encodeBase64(size.prefix()),
                 size.depth(),
                 size.keys(),
                 size.bytes(),
@@ -414,7 +414,7 @@ final class DbCommand {
 
     private static InspectLine toKeyLine(MvccStore.Key key) {
         return InspectLine.of(new KeyView(
-                base64(key.name()),
+                encodeBase64(key.name()),
                 key.createRevision(),
                 key.modRevision(),
                 key.version(),
@@ -427,23 +427,24 @@ final class DbCommand {
         return change.deleted()
                 ? new EventView(
                         EventKind.DELETE,
-                        new KeyView(base64(change.key().toByteArray()), 0, change.revision(), 0, null, null, null))
+                        new KeyView(
+                                encodeBase64(change.key().toByteArray()), 0, change.revision(), 0, null, null, null))
                 : new EventView(EventKind.PUT, toKeyView(change));
     }
 
     private static KeyView toKeyView(Change change) {
         return new KeyView(
-                base64(change.key().toByteArray()),
+                encodeBase64(change.key().toByteArray()),
                 change.createRevision(),
                 change.modRevision(),
                 change.version(),
                 formatLeaseId(change.lease()),
                 (long) change.value().size(),
-                base64(change.value().toByteArray()));
+                encodeBase64(change.value().toByteArray()));
     }
 
     private static InspectLine toLeaseLine(MvccStore.Lease lease) {
-        List<String> keys = lease.keys().stream().map(DbCommand::base64).toList();
+        List<String> keys = lease.keys().stream().map(DbCommand::encodeBase64).toList();
         return InspectLine.of(new LeaseView(HexFormat.of().toHexDigits(lease.id()), lease.ttl(), null, keys, null));
     }
 
@@ -451,7 +452,7 @@ final class DbCommand {
         return id == 0 ? null : HexFormat.of().toHexDigits(id);
     }
 
-    private static String base64(byte[] bytes) {
+    private static String encodeBase64(byte[] bytes) {
         return Base64.getEncoder().encodeToString(bytes);
     }
 }

@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.member;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -31,7 +31,7 @@ final class DiagnoseCommand implements Subcommand {
         List<String> lines = new ArrayList<>();
         List<FindingView> findings = report.findings();
         if (findings.isEmpty()) {
-            String subject = member(report.memberName(), report.memberId()) + " on " + report.host();
+            String subject = formatMember(report.memberName(), report.memberId()) + " on " + report.host();
             lines.add(
                     report.healthy()
                             ? Color.GREEN.apply("No problems found with " + subject + ".")

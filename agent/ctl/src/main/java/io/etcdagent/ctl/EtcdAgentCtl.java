@@ -120,7 +120,7 @@ final class EtcdAgentCtl {
     }
 
     /**
-     * Sends a request that changes something.
+     * Sends a mutating request.
      *
      * @throws CommandException if the request conflicts with another operation or with the current state
      */
@@ -129,14 +129,14 @@ final class EtcdAgentCtl {
             return request.call(agent());
         } catch (AgentProblemException e) {
             if (e.problem().status() == CONFLICT && e.gates().isEmpty()) {
-                throw new CommandException(ExitCode.REFUSED, notice(e.problem()), e);
+                throw new CommandException(ExitCode.REFUSED, toNotice(e.problem()), e);
             }
             throw e;
         }
     }
 
     /** Returns the notice of a problem, or its detail as a notice if it has none. */
-    static Notice notice(Problem problem) {
+    static Notice toNotice(Problem problem) {
         Notice notice = problem.notice();
         return notice != null ? notice : Notice.of(problem.detail());
     }

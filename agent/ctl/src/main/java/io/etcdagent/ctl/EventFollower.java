@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.duration;
+import static io.etcdagent.ctl.terminal.Text.formatDuration;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
@@ -118,10 +118,10 @@ final class EventFollower<T extends Record> {
     private void onDisconnected(String reason) throws CommandException {
         if (disconnectedAtNanos == null) {
             disconnectedAtNanos = System.nanoTime();
-            statusListener.accept("Reconnecting for up to " + duration(reconnectTimeout) + ". " + reason);
+            statusListener.accept("Reconnecting for up to " + formatDuration(reconnectTimeout) + ". " + reason);
         } else if (System.nanoTime() - disconnectedAtNanos >= reconnectTimeout.toNanos()) {
             throw outcomeUnknown(
-                    Notice.of("Result unknown: could not reconnect within " + duration(reconnectTimeout) + ".")
+                    Notice.of("Result unknown: could not reconnect within " + formatDuration(reconnectTimeout) + ".")
                             .withDetail(reason));
         }
     }

@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.member;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.GatesReport;
@@ -26,7 +26,7 @@ final class GatesCommand implements Subcommand {
     }
 
     private static List<String> format(GatesReport report) {
-        String member = member(report.memberName(), report.memberId());
+        String member = formatMember(report.memberName(), report.memberId());
         Notice notice = Notice.of(member + (report.passed() ? " can be restarted now." : " cannot be restarted now."));
         return NoticeLayout.formatWithAllGates(notice, report.passed() ? Color.GREEN : Color.RED, report.gates());
     }

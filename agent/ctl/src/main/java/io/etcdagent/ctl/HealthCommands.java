@@ -1,7 +1,7 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.duration;
-import static io.etcdagent.ctl.terminal.Text.member;
+import static io.etcdagent.ctl.terminal.Text.formatDuration;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.terminal.Color;
@@ -32,7 +32,6 @@ import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
-import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -68,7 +67,7 @@ final class HealthCommands {
             } else {
                 ctl.print(report, this::format);
             }
-            return ExitCode.of(serviceVerdict(report));
+            return ExitCode.of(overallVerdict(report));
         }
 
         private List<String> format(HealthReport report) {
@@ -77,7 +76,7 @@ final class HealthCommands {
             lines.add("");
             lines.addAll(formatMembers(report.members(), report.cluster().reasons()));
             lines.addAll(detail ? formatAllChecks(report.checks()) : formatWarnings(unreportedChecks(report)));
-            lines.addAll(nextSteps(report.node(), report.disruption(), report.rollout()));
+            lines.addAll(formatNextSteps(report.node(), report.disruption(), report.rollout()));
             return lines;
         }
     }
@@ -103,7 +102,7 @@ final class HealthCommands {
             List<String> lines = new ArrayList<>(formatMembers(view.members(), List.of()));
             if (view.stale()) {
                 lines.add(Color.YELLOW.apply("Warning: ") + "This list is "
-                        + duration(Duration.ofMillis(view.ageMillis()))
+                        + formatDuration(Duration.ofMillis(view.ageMillis()))
                         + " old, because no member returned a current one.");
             }
             return lines;
@@ -129,21 +128,21 @@ final class HealthCommands {
             lines.add("Agent version " + view.node().agentVersion());
             OperationView operation = view.operation();
             if (operation != null) {
-                lines.add(OperationRunner.title(operation) + ": "
+                lines.add(OperationRunner.formatTitle(operation) + ": "
                         + operation.state().wireName());
                 lines.add("  Phase " + operation.phase().wireName() + prefixed(": ", operation.message()));
             }
-            String warning = Objects.requireNonNullElse(view.coordinationWarning(), "");
+            String warning = view.coordinationWarning();
             DisruptionView disruption = view.disruption();
-            if (disruption != null && warning.contains(disruption.operation())) {
+            if (disruption != null && warning != null && warning.contains(disruption.operation())) {
                 // The warning already describes the disruption.
                 disruption = null;
             }
             lines.addAll(formatMaintenance(disruption, view.rollout()));
-            if (!warning.isEmpty()) {
+            if (warning != null && !warning.isEmpty()) {
                 lines.add(Color.YELLOW.apply("Warning: ") + warning);
             }
-            lines.addAll(nextSteps(view.node(), disruption, view.rollout()));
+            lines.addAll(formatNextSteps(view.node(), disruption, view.rollout()));
             return lines;
         }
     }
@@ -176,34 +175,36 @@ final class HealthCommands {
     }
 
     /**
-     * Returns the overall verdict. Only the cluster can make it unavailable, because scripts read that as loss of
-     * quorum.
+     * Returns the overall verdict. It is {@code UNAVAILABLE} only if the cluster is unavailable, because scripts
+     * interpret that as loss of quorum.
      */
-    private static Verdict serviceVerdict(HealthReport report) {
+    private static Verdict overallVerdict(HealthReport report) {
         return report.verdict() == Verdict.HEALTHY
                 ? Verdict.HEALTHY
                 : report.cluster().verdict().worst(Verdict.DEGRADED);
     }
 
-    /** Formats the cluster and node verdicts, worse first. A reason that applies to both is printed once. */
+    /**
+     * Formats the cluster and node verdicts, the more severe one first. A reason that applies to both is printed once.
+     */
     private static List<String> formatVerdicts(
             ClusterHealth clusterHealth, NodeHealth node, @Nullable DisruptionView disruption) {
         ClusterHealth cluster = omitMaintenanceReason(clusterHealth, disruption);
-        Set<String> printed = new HashSet<>();
+        Set<String> printedReasons = new HashSet<>();
         List<String> lines = new ArrayList<>();
         if (HealthReport.isNodeWorse(cluster, node)) {
-            lines.addAll(formatNode(node, printed));
-            lines.addAll(formatCluster(cluster, printed));
+            lines.addAll(formatNode(node, printedReasons));
+            lines.addAll(formatCluster(cluster, printedReasons));
         } else {
-            lines.addAll(formatCluster(cluster, printed));
-            lines.addAll(formatNode(node, printed));
+            lines.addAll(formatCluster(cluster, printedReasons));
+            lines.addAll(formatNode(node, printedReasons));
         }
         return lines;
     }
 
     /**
-     * Omits the reason that describes a stop or a reboot lock, which is printed separately, unless it is the only
-     * reason.
+     * Omits the reason that describes a stop or a reboot lock, because the disruption is printed separately. The reason
+     * is kept if there is no other.
      */
     private static ClusterHealth omitMaintenanceReason(ClusterHealth cluster, @Nullable DisruptionView disruption) {
         if (disruption == null || !disruption.kind().needsExplicitStart()) {
@@ -215,14 +216,16 @@ final class HealthCommands {
         return reasons.isEmpty() ? cluster : new ClusterHealth(cluster.id(), cluster.verdict(), reasons);
     }
 
-    private static List<String> formatCluster(ClusterHealth cluster, Set<String> printed) {
-        return formatVerdict("Cluster" + prefixed(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printed);
+    private static List<String> formatCluster(ClusterHealth cluster, Set<String> printedReasons) {
+        return formatVerdict(
+                "Cluster" + prefixed(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printedReasons);
     }
 
-    private static List<String> formatNode(NodeHealth node, Set<String> printed) {
+    private static List<String> formatNode(NodeHealth node, Set<String> printedReasons) {
         String id = node.memberId();
-        String subject = "Member " + member(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
-        List<String> lines = formatVerdict(subject, node.verdict(), node.reasons(), printed);
+        String subject =
+                "Member " + formatMember(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
+        List<String> lines = formatVerdict(subject, node.verdict(), node.reasons(), printedReasons);
         lines.add(formatUnit(node.unit()));
         ExternalChange externalChange = node.externalChange();
         if (externalChange != null) {
@@ -233,7 +236,7 @@ final class HealthCommands {
     }
 
     private static List<String> formatVerdict(
-            String subject, Verdict verdict, List<String> reasons, Set<String> printed) {
+            String subject, Verdict verdict, List<String> reasons, Set<String> printedReasons) {
         Color color = switch (verdict) {
             case HEALTHY -> Color.GREEN;
             case DEGRADED -> Color.YELLOW;
@@ -242,13 +245,13 @@ final class HealthCommands {
         List<String> lines = new ArrayList<>();
         lines.add(subject + " is " + color.apply(verdict.wireName()));
         for (String reason : reasons) {
-            if (printed.isEmpty()) {
+            if (printedReasons.isEmpty()) {
                 // The worst finding belongs in the first line.
                 lines.set(0, lines.get(0) + ": " + reason);
-            } else if (!printed.contains(reason)) {
+            } else if (!printedReasons.contains(reason)) {
                 lines.add("  " + reason);
             }
-            printed.add(reason);
+            printedReasons.add(reason);
         }
         return lines;
     }
@@ -261,7 +264,7 @@ final class HealthCommands {
                 + (unit.result().equals("success") ? "" : prefixed(", result ", unit.result()));
     }
 
-    private static List<String> nextSteps(
+    private static List<String> formatNextSteps(
             NodeHealth node, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
         List<NextStep> steps = new ArrayList<>();
         if (disruption != null) {
@@ -273,8 +276,9 @@ final class HealthCommands {
         if (rollout != null) {
             steps.add(new NextStep("For details of the rollout", "etcd-agentctl rollout"));
         }
-        return NoticeLayout.nextSteps(steps);
+        return NoticeLayout.formatNextSteps(steps);
     }
+
     /** Formats the disruption record and the active rollout, if any. */
     private static List<String> formatMaintenance(@Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
         List<String> lines = new ArrayList<>();
@@ -287,7 +291,7 @@ final class HealthCommands {
         return lines;
     }
 
-    /** Formats a table of the members, followed by those of their errors that are not in {@code printedReasons}. */
+    /** Formats the member table, followed by the member errors that are not already in {@code printedReasons}. */
     private static List<String> formatMembers(List<MemberHealth> members, List<String> printedReasons) {
         if (members.isEmpty()) {
             return List.of("No member list is available.");
@@ -397,7 +401,7 @@ final class HealthCommands {
             return formatNumber(value * 1000) + " ms";
         }
         return value < SECONDS_PER_DAY
-                ? duration(Duration.ofMillis(Math.round(value * 1000)))
+                ? formatDuration(Duration.ofMillis(Math.round(value * 1000)))
                 : formatNumber(value / SECONDS_PER_DAY) + " d";
     }
 
@@ -434,7 +438,7 @@ final class HealthCommands {
                 }
             }
         }
-        lines.add("cluster is " + serviceVerdict(report).wireName());
+        lines.add("cluster is " + overallVerdict(report).wireName());
         return lines;
     }
 }

@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.duration;
+import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.DataCommands.ValueOptions;
@@ -148,11 +148,11 @@ final class KeyPrinter {
     /** Prints the sizes of prefixes as a tree. */
     ExitCode printTables(KeySource source, byte[] prefix) throws AgentException, CommandException {
         Table table = new Table("KEYS", "BYTES", "MODIFIED", "PREFIX");
-        long[] keys = {0};
+        long[] keyCount = {0};
         print(source, line -> {
             TableView view = line.table();
             if (view != null) {
-                keys[0] += view.keys();
+                keyCount[0] += view.keys();
                 table.addRow(
                         view.keys(),
                         FileSize.format(view.bytes()),
@@ -163,7 +163,7 @@ final class KeyPrinter {
         if (!ctl.isJson()) {
             terminal.print(table.lines());
         }
-        if (keys[0] == 0) {
+        if (keyCount[0] == 0) {
             reportNoKeys(prefix, source);
         }
         return ExitCode.OK;
@@ -225,7 +225,7 @@ final class KeyPrinter {
     }
 
     private static String formatSeconds(@Nullable Long seconds) {
-        return seconds == null ? "?" : duration(Duration.ofSeconds(seconds));
+        return seconds == null ? "?" : formatDuration(Duration.ofSeconds(seconds));
     }
 
     private static String formatLeaseKeys(LeaseView lease) {

@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.member;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.terminal.Color;
@@ -106,14 +106,14 @@ final class LockCommands {
         }
 
         private static List<String> formatUnlockOptions(LockView lock) {
-            DisruptionView record = lock.disruption();
-            if (record == null) {
+            DisruptionView disruption = lock.disruption();
+            if (disruption == null) {
                 return List.of("Nothing to unlock: there is no disruption record.");
             }
-            String host = record.host();
-            String unlock = "etcd-agentctl unlock " + record.operation();
-            List<NextStep> steps = new ArrayList<>(releaseSteps(record));
-            if (!record.kind().needsExplicitStart()) {
+            String host = disruption.host();
+            String unlock = "etcd-agentctl unlock " + disruption.operation();
+            List<NextStep> steps = new ArrayList<>(releaseSteps(disruption));
+            if (!disruption.kind().needsExplicitStart()) {
                 steps.add(new NextStep(
                         "The record is removed once the member is healthy. To check, on " + host,
                         "etcd-agentctl status"));
@@ -122,8 +122,8 @@ final class LockCommands {
                     "If the member is healthy but the record remains, on " + host, unlock + " --reason TEXT"));
             steps.add(new NextStep(
                     "If " + host + " is permanently lost, on any node", unlock + " --force --reason TEXT"));
-            List<String> lines = new ArrayList<>(formatDisruption(record));
-            lines.addAll(NoticeLayout.nextSteps(steps));
+            List<String> lines = new ArrayList<>(formatDisruption(disruption));
+            lines.addAll(NoticeLayout.formatNextSteps(steps));
             return lines;
         }
     }
@@ -142,9 +142,9 @@ final class LockCommands {
             lines.add("  Waiting (" + position++ + "): " + describe(waiter));
         }
         lines.addAll(formatDisruption(lock));
-        DisruptionView record = lock.disruption();
-        if (record != null) {
-            lines.addAll(NoticeLayout.nextSteps(releaseSteps(record)));
+        DisruptionView disruption = lock.disruption();
+        if (disruption != null) {
+            lines.addAll(NoticeLayout.formatNextSteps(releaseSteps(disruption)));
         }
         return lines;
     }
@@ -162,10 +162,10 @@ final class LockCommands {
      * Formats a disruption record. The record is written before etcd is stopped and removed after etcd is back, so only
      * a completed stop implies that the member is down.
      */
-    static List<String> formatDisruption(DisruptionView record) {
-        String state = switch (record.kind()) {
+    static List<String> formatDisruption(DisruptionView disruption) {
+        String state = switch (disruption.kind()) {
             case STOP ->
-                record.phase() == Phase.HOOK ? "is stopped for maintenance" : "is being stopped for maintenance";
+                disruption.phase() == Phase.HOOK ? "is stopped for maintenance" : "is being stopped for maintenance";
             case RESTART -> "is being restarted";
             case START -> "is being started";
             case REBOOT_LOCK -> "may be down for a reboot";
@@ -173,23 +173,24 @@ final class LockCommands {
             case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not respond";
         };
         // The phase of a stop or a reboot lock does not advance while the member is down.
-        String phase = record.kind().needsExplicitStart()
+        String phase = disruption.kind().needsExplicitStart()
                 ? ""
-                : ", phase " + record.phase().wireName();
+                : ", phase " + disruption.phase().wireName();
         return List.of(
-                Color.YELLOW.apply(member(record.memberName(), record.memberId())) + " on " + record.host() + ' '
-                        + state + " (since " + record.since() + phase + ")",
-                "  Operation " + record.operation() + ", token " + Long.toUnsignedString(record.token())
-                        + ", requested by " + record.requestedBy() + prefixed(", reason: ", record.reason()));
+                Color.YELLOW.apply(formatMember(disruption.memberName(), disruption.memberId())) + " on "
+                        + disruption.host() + ' ' + state + " (since " + disruption.since() + phase + ")",
+                "  Operation " + disruption.operation() + ", token " + Long.toUnsignedString(disruption.token())
+                        + ", requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason()));
     }
 
     /** Returns the command that ends a stop or a reboot lock. Other disruptions end automatically. */
-    static List<NextStep> releaseSteps(DisruptionView record) {
-        return switch (record.kind()) {
-            case STOP -> List.of(new NextStep("To end the maintenance, on " + record.host(), "etcd-agentctl start"));
+    static List<NextStep> releaseSteps(DisruptionView disruption) {
+        return switch (disruption.kind()) {
+            case STOP ->
+                List.of(new NextStep("To end the maintenance, on " + disruption.host(), "etcd-agentctl start"));
             case REBOOT_LOCK ->
                 List.of(new NextStep(
-                        "To release the lock without a reboot, on " + record.host(),
+                        "To release the lock without a reboot, on " + disruption.host(),
                         "etcd-agentctl reboot-lock release"));
             default -> List.of();
         };

@@ -47,7 +47,7 @@ import picocli.CommandLine.UnmatchedArgumentException;
 public final class Main {
 
     /** All commands, in the order of the help text. */
-    static final Map<String, Supplier<Object>> COMMANDS = commands();
+    static final Map<String, Supplier<Object>> COMMANDS = createCommands();
 
     /** The group headings in the help text, keyed by the first command of each group. */
     private static final Map<String, String> GROUPS =
@@ -88,11 +88,11 @@ public final class Main {
                 COMMANDS.keySet().stream().filter(argumentList::contains).toList();
         boolean needsAllCommands = namedCommands.isEmpty() && !argumentList.contains("--version");
         return new Main(new EtcdAgentCtl(terminal, defaultSocket, clock))
-                .commandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands)
+                .buildCommandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands)
                 .execute(arguments);
     }
 
-    private static Map<String, Supplier<Object>> commands() {
+    private static Map<String, Supplier<Object>> createCommands() {
         Map<String, Supplier<Object>> commands = new LinkedHashMap<>();
         commands.put("health", HealthCommand::new);
         commands.put("members", HealthCommands.MembersCommand::new);
@@ -141,18 +141,18 @@ public final class Main {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) {
-            CommandLine root = commandTree(ctl);
+            CommandLine root = buildCommandTree(ctl);
             ctl.terminal().out().println(AutoComplete.bash(root.getCommandName(), root));
             return ExitCode.OK;
         }
     }
 
     /** Returns the root command with all subcommands. */
-    static CommandLine commandTree(EtcdAgentCtl ctl) {
-        return new Main(ctl).commandLine(COMMANDS.keySet());
+    static CommandLine buildCommandTree(EtcdAgentCtl ctl) {
+        return new Main(ctl).buildCommandLine(COMMANDS.keySet());
     }
 
-    private CommandLine commandLine(Collection<String> names) {
+    private CommandLine buildCommandLine(Collection<String> names) {
         CommandLine commandLine = new CommandLine(ctl);
         COMMANDS.forEach((name, command) -> {
             if (names.contains(name)) {
@@ -174,14 +174,14 @@ public final class Main {
         Set<String> sharedOptions = commandLine.getCommandSpec().optionsMap().keySet();
         Map<String, IHelpSectionRenderer> sections = new HashMap<>(commandLine.getHelpSectionMap());
         sections.remove(SECTION_KEY_OPTION_LIST_HEADING);
-        sections.put(SECTION_KEY_OPTION_LIST, help -> commandOptions(help, sharedOptions));
+        sections.put(SECTION_KEY_OPTION_LIST, help -> formatCommandOptions(help, sharedOptions));
         sections.put(SECTION_KEY_FOOTER_HEADING, help -> "\nExamples:\n");
         commandLine.getSubcommands().values().forEach(command -> command.setHelpSectionMap(sections));
         commandLine.getHelpSectionMap().remove(SECTION_KEY_COMMAND_LIST_HEADING);
-        commandLine.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, Main::groupedCommands);
+        commandLine.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, Main::formatCommandGroups);
     }
 
-    private static String commandOptions(Help help, Set<String> sharedOptions) {
+    private static String formatCommandOptions(Help help, Set<String> sharedOptions) {
         List<OptionSpec> options = help.commandSpec().options().stream()
                 .filter(option -> !sharedOptions.contains(option.names()[0]))
                 .toList();
@@ -189,7 +189,7 @@ public final class Main {
                 + "\nFor global options, see etcd-agentctl --help\n";
     }
 
-    private static String groupedCommands(Help help) {
+    private static String formatCommandGroups(Help help) {
         StringBuilder lines = new StringBuilder("\n");
         help.subcommands().forEach((name, command) -> {
             String heading = GROUPS.get(name);
@@ -222,7 +222,7 @@ public final class Main {
             return help;
         }
         if (!parseResult.hasSubcommand()) {
-            // No command is still a usage error for scripts, but a user is best served by the help text.
+            // Print the help text, but exit with a usage error so that scripts detect the missing command.
             CommandLine root = parseResult.commandSpec().commandLine();
             root.usage(root.getOut());
             return ExitCode.USAGE.code();
@@ -289,7 +289,7 @@ public final class Main {
     }
 
     private ExitCode report(AgentException e, Subcommand command) {
-        Notice notice = notice(e);
+        Notice notice = toNotice(e);
         notice = command.nextStep(e).map(notice::withNext).orElse(notice);
         if (!(e instanceof AgentProblemException problem)) {
             printError(notice);
@@ -302,15 +302,15 @@ public final class Main {
         printError(notice);
         return switch (problem.kind()) {
             case DENIED_BY_ETCD -> ExitCode.REFUSED;
-            // Other 503 problems say nothing about etcd. The agent may just be overloaded.
+            // Other 503 responses do not imply that etcd is unavailable. The agent may just be overloaded.
             case UNAVAILABLE, NOT_READY -> ExitCode.UNAVAILABLE;
             default -> problem.problem().status() == BAD_REQUEST ? ExitCode.USAGE : ExitCode.FAILED;
         };
     }
 
-    private static Notice notice(AgentException e) {
+    private static Notice toNotice(AgentException e) {
         if (e instanceof AgentProblemException problem) {
-            return EtcdAgentCtl.notice(problem.problem());
+            return EtcdAgentCtl.toNotice(problem.problem());
         }
         if (e instanceof AgentUnreachableException unreachable) {
             return unreachable.notice();
@@ -329,7 +329,7 @@ public final class Main {
     }
 
     private void printError(Notice notice) {
-        Notice prefixed = new Notice(ERROR_PREFIX + notice.summary(), notice.details(), notice.next());
-        NoticeLayout.format(prefixed, Color.PLAIN).forEach(ctl.terminal()::printError);
+        Notice prefixedNotice = new Notice(ERROR_PREFIX + notice.summary(), notice.details(), notice.next());
+        NoticeLayout.format(prefixedNotice, Color.PLAIN).forEach(ctl.terminal()::printError);
     }
 }

@@ -34,12 +34,12 @@ final class NoticeLayout {
 
     /** Formats a notice with the failed and overridden gates as its causes. */
     static List<String> format(Notice notice, Color color, List<GateView> gates) {
-        return format(notice, color, failedGates(gates), gates);
+        return format(notice, color, formatFailedGates(gates), gates);
     }
 
     /** Formats a notice with the result of every gate, as for a dry run. */
     static List<String> formatWithAllGates(Notice notice, Color color, List<GateView> gates) {
-        return format(notice, color, allGates(gates), gates);
+        return format(notice, color, formatAllGates(gates), gates);
     }
 
     private static List<String> format(Notice notice, Color color, List<String> gateLines, List<GateView> gates) {
@@ -47,14 +47,14 @@ final class NoticeLayout {
         lines.add(color.apply(notice.summary()));
         lines.addAll(indent(notice.details()));
         lines.addAll(gateLines);
-        lines.addAll(nextSteps(Stream.concat(remedySteps(gates).stream(), notice.next().stream())
+        lines.addAll(formatNextSteps(Stream.concat(remedySteps(gates).stream(), notice.next().stream())
                 .toList()));
         return lines;
     }
 
     /** Formats the failed and overridden gates. */
-    static List<String> failedGates(List<GateView> gates) {
-        return gateTable(
+    static List<String> formatFailedGates(List<GateView> gates) {
+        return formatGateTable(
                 gates.stream()
                         .filter(gate -> !gate.passed() || gate.overridden())
                         .toList(),
@@ -62,15 +62,15 @@ final class NoticeLayout {
     }
 
     /** Formats all gates, each with its status. */
-    static List<String> allGates(List<GateView> gates) {
-        return gateTable(gates, true);
+    static List<String> formatAllGates(List<GateView> gates) {
+        return formatGateTable(gates, true);
     }
 
-    private static List<String> gateTable(List<GateView> gates, boolean showStatus) {
+    private static List<String> formatGateTable(List<GateView> gates, boolean showStatus) {
         Table table = new Table();
         for (GateView gate : GateView.rootCauses(gates)) {
-            String status = showStatus ? status(gate) + ' ' : "";
-            table.addRow(status + Color.BOLD.apply(gate.name()), gate.evidence() + overrideNote(gate));
+            String status = showStatus ? formatStatus(gate) + ' ' : "";
+            table.addRow(status + Color.BOLD.apply(gate.name()), gate.evidence() + formatOverrideNote(gate));
             String remedy = gate.remedy();
             if (remedy != null && !gate.passed()) {
                 table.addRow("", remedy);
@@ -79,7 +79,7 @@ final class NoticeLayout {
         return indent(table.lines());
     }
 
-    private static String status(GateView gate) {
+    private static String formatStatus(GateView gate) {
         // The agent reports an overridden gate as passed.
         if (gate.overridden()) {
             return Color.YELLOW.apply("SKIP");
@@ -87,7 +87,7 @@ final class NoticeLayout {
         return gate.passed() ? Color.GREEN.apply("ok  ") : Color.RED.apply("FAIL");
     }
 
-    private static String overrideNote(GateView gate) {
+    private static String formatOverrideNote(GateView gate) {
         if (gate.overridden()) {
             return " (overridden)";
         }
@@ -103,7 +103,7 @@ final class NoticeLayout {
     }
 
     /** Formats the commands to run next, without duplicates. */
-    static List<String> nextSteps(List<NextStep> steps) {
+    static List<String> formatNextSteps(List<NextStep> steps) {
         List<String> texts = steps.stream().map(NextStep::text).distinct().toList();
         if (texts.size() <= 1) {
             return texts.stream().map(text -> "Next: " + decapitalize(text)).toList();

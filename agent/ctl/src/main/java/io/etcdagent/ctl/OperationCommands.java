@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.member;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
@@ -57,7 +57,7 @@ final class OperationCommands {
         }
     }
 
-    /** The base class of commands that make the member unavailable, however briefly. */
+    /** The base class of commands that make the member temporarily unavailable. */
     private abstract static class StoppingCommand extends OperationCommand {
 
         @Option(names = "--allow-outage", description = "Accept an outage in a cluster of one or two members")
@@ -169,18 +169,18 @@ final class OperationCommands {
          * Returns the disruption record if it belongs to a stop or a reboot lock of the local member. A failed
          * acquisition does not count, because the agent is about to remove its record.
          */
-        private static Optional<DisruptionView> currentRecord(EtcdAgentCtl ctl)
+        private static Optional<DisruptionView> findLocalDisruption(EtcdAgentCtl ctl)
                 throws AgentException, CommandException {
-            DisruptionView record = ctl.agent().lock().disruption();
-            if (record == null || !record.kind().needsExplicitStart() || record.phase() != Phase.HOOK) {
+            DisruptionView disruption = ctl.agent().lock().disruption();
+            if (disruption == null || !disruption.kind().needsExplicitStart() || disruption.phase() != Phase.HOOK) {
                 return Optional.empty();
             }
-            String operation = record.operation();
+            String operation = disruption.operation();
             boolean active = ctl.agent().operations().operations().stream()
                     .filter(candidate -> candidate.id().equals(operation))
                     .anyMatch(candidate ->
                             candidate.kind() == OperationKind.STOP || candidate.state() == OperationState.SUCCEEDED);
-            return active ? Optional.of(record) : Optional.empty();
+            return active ? Optional.of(disruption) : Optional.empty();
         }
     }
 
@@ -200,16 +200,16 @@ final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             OperationRequest request = request(OperationKind.REBOOT_LOCK);
-            Optional<DisruptionView> currentRecord = RebootLockCommand.currentRecord(ctl);
-            if (currentRecord.isEmpty()) {
+            Optional<DisruptionView> localDisruption = RebootLockCommand.findLocalDisruption(ctl);
+            if (localDisruption.isEmpty()) {
                 return new OperationRunner(ctl).run(request);
             }
             requireOthersHealthy(ctl);
-            return ctl.print(currentRecord.get(), record -> {
+            return ctl.print(localDisruption.get(), disruption -> {
                 List<String> lines = new ArrayList<>();
                 lines.add(Color.GREEN.apply("This host already holds the reboot lock and can be rebooted now."));
-                lines.addAll(LockCommands.formatDisruption(record));
-                lines.addAll(NoticeLayout.nextSteps(LockCommands.releaseSteps(record)));
+                lines.addAll(LockCommands.formatDisruption(disruption));
+                lines.addAll(NoticeLayout.formatNextSteps(LockCommands.releaseSteps(disruption)));
                 return lines;
             });
         }
@@ -240,8 +240,8 @@ final class OperationCommands {
         /** Refuses after a stop, so that a script's cleanup cannot start a member that is down for maintenance. */
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            Optional<DisruptionView> record = RebootLockCommand.currentRecord(ctl);
-            if (record.isPresent() && record.get().kind() == OperationKind.STOP) {
+            Optional<DisruptionView> disruption = RebootLockCommand.findLocalDisruption(ctl);
+            if (disruption.isPresent() && disruption.get().kind() == OperationKind.STOP) {
                 throw new CommandException(
                         ExitCode.REFUSED,
                         Notice.of("Release refused: the local member is stopped for maintenance, not for a reboot.")
@@ -337,7 +337,7 @@ final class OperationCommands {
 
         private static String confirmationPrompt(OperationView plan) {
             return "The old data will be moved aside, not deleted. Replace "
-                    + member(plan.memberName(), plan.memberId()) + "?";
+                    + formatMember(plan.memberName(), plan.memberId()) + "?";
         }
     }
 
@@ -393,7 +393,7 @@ final class OperationCommands {
                             .map(command -> new NextStep(
                                     "To rebuild",
                                     command.removeOption("--dry-run").toString()))
-                            .ifPresent(step -> ctl.terminal().print(NoticeLayout.nextSteps(List.of(step))));
+                            .ifPresent(step -> ctl.terminal().print(NoticeLayout.formatNextSteps(List.of(step))));
                 }
                 return ExitCode.of(plan.state());
             }

@@ -1,7 +1,7 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.duration;
-import static io.etcdagent.ctl.terminal.Text.member;
+import static io.etcdagent.ctl.terminal.Text.formatDuration;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
@@ -62,7 +62,7 @@ final class OperationRunner {
             terminal.print(ctl.toJsonLine(operation));
         }
         if (!ctl.isJson()) {
-            Notice notice = notice(operation);
+            Notice notice = toNotice(operation);
             if (operation.state() == OperationState.REFUSED) {
                 notice = ctl.withRetryStep(notice, operation.gates());
             }
@@ -78,7 +78,7 @@ final class OperationRunner {
     private OperationView follow(OperationView operation)
             throws AgentException, CommandException, InterruptedException {
         if (!ctl.isJson()) {
-            terminal.print(title(operation));
+            terminal.print(formatTitle(operation));
         }
         AgentClient agent = ctl.agent();
         return new EventFollower<OperationEvent>(
@@ -101,20 +101,20 @@ final class OperationRunner {
 
     /** Formats the result of an operation. */
     static List<String> formatResult(OperationView operation) {
-        return NoticeLayout.format(notice(operation), color(operation.state()), operation.gates());
+        return NoticeLayout.format(toNotice(operation), color(operation.state()), operation.gates());
     }
 
-    private static Notice notice(OperationView operation) {
+    private static Notice toNotice(OperationView operation) {
         Notice notice = operation.notice();
         return notice != null
                 ? notice
-                : Notice.of(title(operation) + ": " + operation.state().wireName())
+                : Notice.of(formatTitle(operation) + ": " + operation.state().wireName())
                         .withDetail(operation.message());
     }
 
     /** Returns a title such as {@code Restart on etcd-1 (7c37f7dc10558fae), operation 20261123-030000-0a1b2c3d}. */
-    static String title(OperationView operation) {
-        return operation.kind().displayName() + " on " + member(operation.memberName(), operation.memberId())
+    static String formatTitle(OperationView operation) {
+        return operation.kind().displayName() + " on " + formatMember(operation.memberName(), operation.memberId())
                 + ", operation " + operation.id();
     }
 
@@ -154,7 +154,7 @@ final class OperationRunner {
         }
 
         private static String format(OperationEvent event) {
-            String elapsed = "%7s".formatted(duration(Duration.ofMillis(event.elapsedMillis())));
+            String elapsed = "%7s".formatted(formatDuration(Duration.ofMillis(event.elapsedMillis())));
             String phase = "%-11s".formatted(event.operation().phase().wireName());
             return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  "
                     + event.operation().message();

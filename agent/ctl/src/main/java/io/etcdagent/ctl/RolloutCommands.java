@@ -263,8 +263,8 @@ final class RolloutCommands {
                 return ctl.reportNotConfirmed();
             }
         }
-        RolloutView started = submit(ctl, request);
-        return detach ? show(ctl, started) : watch(ctl, started);
+        RolloutView initialState = submit(ctl, request);
+        return detach ? show(ctl, initialState) : watch(ctl, initialState);
     }
 
     private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutRequest request) throws AgentException, CommandException {
@@ -280,18 +280,19 @@ final class RolloutCommands {
     }
 
     /** Shows the progress of a rollout until it finishes or is paused. */
-    private static ExitCode watch(EtcdAgentCtl ctl, RolloutView started)
+    private static ExitCode watch(EtcdAgentCtl ctl, RolloutView initialState)
             throws AgentException, CommandException, InterruptedException {
         Terminal terminal = ctl.terminal();
         RolloutView result;
         if (ctl.isJson()) {
-            result = follow(ctl, started, rollout -> terminal.print(ctl.toJsonLine(rollout)), terminal::printError);
+            result =
+                    follow(ctl, initialState, rollout -> terminal.print(ctl.toJsonLine(rollout)), terminal::printError);
         } else if (terminal.tty()) {
             // One line per member, redrawn in place.
             try (LiveScreen screen = new LiveScreen(terminal)) {
                 result = follow(
                         ctl,
-                        started,
+                        initialState,
                         rollout -> screen.show(() -> RolloutFormatter.formatFrame(rollout, ctl.now())),
                         message -> screen.showNotice(Color.YELLOW.apply(message)));
             }
@@ -299,15 +300,15 @@ final class RolloutCommands {
             AtomicReference<@Nullable RolloutView> previous = new AtomicReference<>();
             result = follow(
                     ctl,
-                    started,
+                    initialState,
                     rollout -> terminal.print(
                             RolloutFormatter.formatChanges(previous.getAndSet(rollout), rollout, ctl.now())),
                     terminal::printError);
         }
-        if (!result.id().equals(started.id())) {
+        if (!result.id().equals(initialState.id())) {
             throw new CommandException(
                     ExitCode.FAILED,
-                    Notice.of("Rollout " + started.id() + " has finished and was replaced by " + result.id() + ".")
+                    Notice.of("Rollout " + initialState.id() + " has finished and was replaced by " + result.id() + ".")
                             .withNext("To see its result", "etcd-agentctl rollout history"));
         }
         if (!ctl.isJson()) {
@@ -317,14 +318,14 @@ final class RolloutCommands {
     }
 
     private static RolloutView follow(
-            EtcdAgentCtl ctl, RolloutView started, Consumer<RolloutView> listener, Consumer<String> statusListener)
+            EtcdAgentCtl ctl, RolloutView initialState, Consumer<RolloutView> listener, Consumer<String> statusListener)
             throws AgentException, CommandException, InterruptedException {
         AgentClient agent = ctl.agent();
         Notice interruptNotice = new Notice(
-                "The rollout continues in the background.", List.of(), RolloutFormatter.controlSteps(started));
+                "The rollout continues in the background.", List.of(), RolloutFormatter.controlSteps(initialState));
         return new EventFollower<RolloutView>(
                         () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
-                        rollout -> rollout.isIdle() || !rollout.id().equals(started.id()),
+                        rollout -> rollout.isIdle() || !rollout.id().equals(initialState.id()),
                         statusListener,
                         EventFollower.RECONNECT_TIMEOUT)
                 .follow(ctl.terminal(), interruptNotice, listener);

@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.terminal.Text.member;
+import static io.etcdagent.ctl.terminal.Text.formatMember;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.terminal.Color;
@@ -43,7 +43,7 @@ final class RolloutFormatter {
         lines.addAll(formatMembers(rollout, now));
         if (!rollout.gates().isEmpty()) {
             lines.add("Gates on this node (each member checks them again before it is stopped):");
-            lines.addAll(NoticeLayout.allGates(rollout.gates()));
+            lines.addAll(NoticeLayout.formatAllGates(rollout.gates()));
         }
         lines.addAll(formatFooter(rollout));
         return lines;
@@ -53,7 +53,7 @@ final class RolloutFormatter {
     static List<String> formatSummary(RolloutView rollout) {
         Notice notice = Objects.requireNonNullElse(
                 rollout.notice(),
-                Notice.of(title(rollout) + ": " + rollout.state().wireName()));
+                Notice.of(formatTitle(rollout) + ": " + rollout.state().wireName()));
         Notice summary = new Notice(notice.summary(), notice.details(), List.of());
         // The summary of a successful rollout already has the counts.
         if (rollout.state() != RolloutState.PLANNED && rollout.state() != RolloutState.SUCCEEDED) {
@@ -63,11 +63,11 @@ final class RolloutFormatter {
     }
 
     /**
-     * Formats the part of the screen that is redrawn while a rollout is watched. {@link #formatResult} follows once it
-     * is idle.
+     * Formats the part of the screen that is redrawn while a rollout is watched. Once the rollout is idle, the summary
+     * is left to {@link #formatResult}.
      */
     static List<String> formatFrame(RolloutView rollout, Instant now) {
-        List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(title(rollout)) : formatSummary(rollout));
+        List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(formatTitle(rollout)) : formatSummary(rollout));
         lines.addAll(formatMembers(rollout, now));
         return lines;
     }
@@ -81,7 +81,7 @@ final class RolloutFormatter {
     static List<String> formatChanges(@Nullable RolloutView previous, RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>();
         if (previous == null) {
-            lines.add(title(rollout));
+            lines.add(formatTitle(rollout));
             lines.add("  " + formatRequest(rollout));
         } else if (!rollout.isIdle() && !previous.message().equals(rollout.message())) {
             lines.addAll(formatSummary(rollout));
@@ -127,12 +127,12 @@ final class RolloutFormatter {
             case PENDING, FAILED, SKIPPED -> member.state().wireName();
         };
         String elapsed = running ? "" : formatElapsed(member, now);
-        // A failure that exceeds the budget pauses the rollout, and the result then gives the cause.
+        // A failure that exceeds the budget pauses the rollout. The cause is then printed with the result.
         boolean aboutToPause = member.state() == RolloutMemberState.FAILED
                 && rollout.state() == RolloutState.RUNNING
                 && rollout.membersInState(RolloutMemberState.FAILED).size() > rollout.failureBudget();
         boolean showDetail = running ? !MemberProgress.of(member).blockers().isEmpty() : !aboutToPause;
-        return "  " + symbol(member.state()) + ' ' + label(member) + ' ' + action
+        return "  " + formatSymbol(member.state()) + ' ' + formatMemberName(member) + ' ' + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
                 + (showDetail ? prefixed(": ", formatDetail(rollout, member)) : "");
     }
@@ -158,7 +158,7 @@ final class RolloutFormatter {
                     rollout.requestedBy(),
                     rollout.createdAt(),
                     Text.elapsed(rollout.createdAt(), rollout.endedAt(), now)
-                            .map(Text::duration)
+                            .map(Text::formatDuration)
                             .orElse("-"),
                     rollout.reason());
         }
@@ -180,11 +180,11 @@ final class RolloutFormatter {
                 + (remaining == 0 ? "" : ", " + remaining + " not attempted");
     }
 
-    private static String title(RolloutView rollout) {
+    private static String formatTitle(RolloutView rollout) {
         return rollout.kind().displayName() + ' ' + rollout.id();
     }
 
-    /** Returns whether the rollout's own notice already gives the causes for its failed members. */
+    /** Returns whether the rollout's notice already explains why its members failed. */
     private static boolean hasFailureDetails(RolloutView rollout) {
         RolloutPause pause = rollout.pause();
         boolean pausedAutomatically = pause != null && pause.pausedBy() == null;
@@ -207,7 +207,7 @@ final class RolloutFormatter {
                     ? phase.wireName()
                     : member.state().wireName();
             table.addRow(
-                    symbol(member.state()),
+                    formatSymbol(member.state()),
                     member.name(),
                     member.id(),
                     color(member.state()).apply(status),
@@ -219,9 +219,11 @@ final class RolloutFormatter {
 
     /** Returns how long the member's operation took, or has taken so far. */
     private static String formatElapsed(RolloutMemberView member, Instant now) {
+        if (member.state() == RolloutMemberState.SKIPPED) {
+            return "";
+        }
         return Text.elapsed(member.startedAt(), member.endedAt(), now)
-                .filter(elapsed -> member.state() != RolloutMemberState.SKIPPED)
-                .map(Text::duration)
+                .map(Text::formatDuration)
                 .orElse("");
     }
 
@@ -255,24 +257,24 @@ final class RolloutFormatter {
         }
         rollout.notes().forEach(note -> lines.add("Note: " + note));
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
-            List<String> gates = NoticeLayout.failedGates(member.gates());
+            List<String> gates = NoticeLayout.formatFailedGates(member.gates());
             if (!gates.isEmpty() && !hasFailureDetails(rollout)) {
-                lines.add(Color.RED.apply("Failed gates on " + label(member) + ':'));
+                lines.add(Color.RED.apply("Failed gates on " + formatMemberName(member) + ':'));
                 lines.addAll(gates);
             }
             List<NextStep> memberSteps = NoticeLayout.remedySteps(member.gates());
             if (!memberSteps.isEmpty()) {
-                lines.add("Suggested steps on " + label(member) + ':');
+                lines.add("Suggested steps on " + formatMemberName(member) + ':');
                 lines.addAll(NoticeLayout.indent(
                         memberSteps.stream().map(NextStep::text).distinct().toList()));
             }
             if (!member.log().isEmpty()) {
-                lines.add("Last lines of the etcd log on " + label(member) + ':');
+                lines.add("Last lines of the etcd log on " + formatMemberName(member) + ':');
                 lines.addAll(NoticeLayout.indent(member.log()));
             }
         }
         steps.addAll(nextSteps(rollout));
-        lines.addAll(NoticeLayout.nextSteps(steps));
+        lines.addAll(NoticeLayout.formatNextSteps(steps));
         return lines;
     }
 
@@ -291,7 +293,9 @@ final class RolloutFormatter {
             case PAUSED ->
                 List.of(
                         new NextStep(
-                                failed.isEmpty() ? "To continue" : "To retry " + labels(failed) + " and continue",
+                                failed.isEmpty()
+                                        ? "To continue"
+                                        : "To retry " + formatMemberNames(failed) + " and continue",
                                 "etcd-agentctl rollout resume"),
                         new NextStep("To abort", "etcd-agentctl rollout abort"));
             case FAILED, ABORTED -> {
@@ -304,7 +308,7 @@ final class RolloutFormatter {
                         ? List.of()
                         : List.of(new NextStep(
                                 "To plan a rollout for the remaining members",
-                                repeatCommand(rollout, remaining)
+                                buildRetryCommand(rollout, remaining)
                                         .addFlag("--dry-run")
                                         .toString()));
             }
@@ -313,7 +317,7 @@ final class RolloutFormatter {
     }
 
     /** Returns the command that repeats a rolling restart for the given members. */
-    private static FollowUpCommand repeatCommand(RolloutView rollout, String members) {
+    private static FollowUpCommand buildRetryCommand(RolloutView rollout, String members) {
         FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").addOption("--members", members);
         if (!OperationRequest.isRebootHook(rollout.hook())) {
             command.addOption("--hook", rollout.hook());
@@ -337,15 +341,15 @@ final class RolloutFormatter {
                 .addOption("--reason", rollout.reason());
     }
 
-    private static String label(RolloutMemberView member) {
-        return member(member.name(), member.id());
+    private static String formatMemberName(RolloutMemberView member) {
+        return formatMember(member.name(), member.id());
     }
 
-    private static String labels(List<RolloutMemberView> members) {
-        return members.stream().map(RolloutFormatter::label).collect(Collectors.joining(", "));
+    private static String formatMemberNames(List<RolloutMemberView> members) {
+        return members.stream().map(RolloutFormatter::formatMemberName).collect(Collectors.joining(", "));
     }
 
-    private static String symbol(RolloutMemberState state) {
+    private static String formatSymbol(RolloutMemberState state) {
         String symbol = switch (state) {
             case PENDING -> ".";
             case RUNNING -> ">";

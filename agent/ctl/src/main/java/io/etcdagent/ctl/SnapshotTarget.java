@@ -152,7 +152,7 @@ final class SnapshotTarget {
         try {
             Files.deleteIfExists(tempFile);
         } catch (IOException ignored) {
-            // The .part suffix keeps the leftover from being mistaken for a snapshot.
+            // The .part suffix keeps the file from being mistaken for a snapshot.
         }
     }
 }

@@ -1,7 +1,5 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.CommandException.usage;
-
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.wal.LockTable;
@@ -61,7 +59,8 @@ final class WalCommand {
             return WalSummary.of(
                     MemberFiles.of(directory, Optional.ofNullable(walDirectory)), LockTable.system(), () -> {});
         } catch (NoSuchFileException e) {
-            throw usage(e.getFile() + (e.getReason() == null ? " does not exist." : ": " + e.getReason()));
+            String message = e.getFile() + (e.getReason() == null ? " does not exist." : ": " + e.getReason());
+            throw new CommandException(ExitCode.USAGE, Notice.of(message), e);
         } catch (AccessDeniedException e) {
             throw CommandException.accessDenied(e);
         } catch (IOException e) {
@@ -94,9 +93,9 @@ final class WalCommand {
                     + wal.entries().map(WalSummaryCommand::formatRange).orElse("none"));
             lines.add("  state   "
                     + wal.hardState()
-                            .map(state -> "term " + unsigned(state.term()) + ", vote "
+                            .map(state -> "term " + formatUnsigned(state.term()) + ", vote "
                                     + (state.vote().equals("0") ? "none" : state.vote()) + ", commit index "
-                                    + unsigned(state.commit()))
+                                    + formatUnsigned(state.commit()))
                             .orElse("none (no hard state record)"));
             lines.add("  end     " + wal.end().segment() + " at offset "
                     + wal.end().offset());
@@ -106,7 +105,7 @@ final class WalCommand {
                                     + wal.startSnapshot()
                                             .map(name -> "snapshot " + name)
                                             .orElse("the first entry")
-                                    + ", up to entry " + unsigned(wal.lastIndexAtStart())
+                                    + ", up to entry " + formatUnsigned(wal.lastIndexAtStart())
                             : Color.RED.apply("etcd cannot start from this WAL")));
             wal.corruptions().forEach(corruption -> lines.addAll(formatCorruption(corruption)));
             if (wal.running()) {
@@ -114,21 +113,21 @@ final class WalCommand {
             }
             if (!wal.startable()) {
                 lines.add("Do not modify these files.");
-                lines.addAll(NoticeLayout.nextSteps(List.of(
+                lines.addAll(NoticeLayout.formatNextSteps(List.of(
                         new NextStep("To look for disk errors", "dmesg -T | tail -50"),
                         new NextStep("To find the cause", "etcd-agentctl diagnose"),
                         new NextStep("To preview replacing the member", "etcd-agentctl recover --dry-run"))));
             } else if (wal.corruptions().stream()
                     .anyMatch(corruption -> corruption.etcdAction() == EtcdAction.TRUNCATE)) {
-                lines.addAll(NoticeLayout.nextSteps(
+                lines.addAll(NoticeLayout.formatNextSteps(
                         List.of(new NextStep("Before you start etcd, run", "etcd-agentctl diagnose"))));
             }
             return lines;
         }
 
         private static String formatRange(WalSummary.Entries entries) {
-            return unsigned(entries.firstIndex()) + " (term " + unsigned(entries.firstTerm()) + ") to "
-                    + unsigned(entries.lastIndex()) + " (term " + unsigned(entries.lastTerm()) + ")";
+            return formatUnsigned(entries.firstIndex()) + " (term " + formatUnsigned(entries.firstTerm()) + ") to "
+                    + formatUnsigned(entries.lastIndex()) + " (term " + formatUnsigned(entries.lastTerm()) + ")";
         }
     }
 
@@ -144,7 +143,7 @@ final class WalCommand {
         return List.of(color.apply(corruption.kind().wireName()) + ": " + corruption, "  " + consequence);
     }
 
-    private static String unsigned(long value) {
+    private static String formatUnsigned(long value) {
         return Long.toUnsignedString(value);
     }
 }

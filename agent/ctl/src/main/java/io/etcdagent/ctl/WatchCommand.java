@@ -90,7 +90,10 @@ final class WatchCommand implements Subcommand {
                 : KeyFormat.format(Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)) + "... (" + key.size() + " bytes)";
     }
 
-    /** Resumes at the revision of the last event, which may have had more events. Duplicates are better than gaps. */
+    /**
+     * Resumes at the revision of the last event, because that revision may contain more events. This can repeat events,
+     * but never skips any.
+     */
     @Override
     public Optional<NextStep> nextStep(AgentException failure) {
         String command = "etcd-agentctl watch " + ShellWords.quote(prefix);

@@ -80,7 +80,8 @@ abstract class CtlFixture {
     Map<String, CommandLine> commands() {
         Terminal terminal = terminal(new ByteArrayOutputStream(), new ByteArrayOutputStream());
         Map<String, CommandLine> commands = new LinkedHashMap<>();
-        addSubcommands("", Main.commandTree(new EtcdAgentCtl(terminal, socket(), InstantSource.system())), commands);
+        addSubcommands(
+                "", Main.buildCommandTree(new EtcdAgentCtl(terminal, socket(), InstantSource.system())), commands);
         return commands;
     }
 

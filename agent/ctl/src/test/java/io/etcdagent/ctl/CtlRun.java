@@ -59,7 +59,7 @@ final class CtlRun {
                 task -> new Thread(task, "etcd-agentctl").start());
     }
 
-    /** Starts a command that gets no response from an agent. */
+    /** Starts a command without a relay, so no problem type is recorded. */
     static CtlRun start(Path socket, String commandLine) {
         return new CtlRun(socket, commandLine, null, Optional::empty);
     }

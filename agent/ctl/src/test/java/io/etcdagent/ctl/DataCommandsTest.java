@@ -39,7 +39,7 @@ final class DataCommandsTest extends CtlFixture {
         assertEquals(List.of(), agent.requests());
     }
 
-    /** How much is printed before the failure depends on timing. */
+    /** Standard output is not checked, because how much is printed before the failure depends on timing. */
     @Test
     void keys_incompleteResponse_fails() throws IOException {
         InspectLine key = InspectLine.of(KEY);

@@ -22,12 +22,12 @@ final class FailureGoldenIT {
     void memberDown_matchesGoldenFile() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node survivor = cluster.node(2);
-            Node failed = cluster.node(3);
+            Node failedNode = cluster.node(3);
             cluster.record("member-down");
 
-            failed.agent().destroyEtcd();
+            failedNode.agent().destroyEtcd();
             cluster.awaitVerdict(survivor, Verdict.DEGRADED);
-            cluster.awaitUnitDown(failed);
+            cluster.awaitUnitDown(failedNode);
             cluster.comment("The etcd process of etcd-3 was killed.");
             cluster.run(survivor, "health");
             cluster.run(survivor, "health -o classic");
@@ -38,11 +38,11 @@ final class FailureGoldenIT {
             cluster.run(survivor, "reboot-lock acquire");
             cluster.run(survivor, "rolling-restart", "y");
             cluster.run(survivor, "defragment --cluster -y");
-            cluster.run(failed, "health");
-            cluster.run(failed, "diagnose");
-            cluster.run(failed, "recover -y");
-            cluster.run(failed, "snapshot " + cluster.directory().resolve("etcd.db"));
-            cluster.run(failed, "backup now");
+            cluster.run(failedNode, "health");
+            cluster.run(failedNode, "diagnose");
+            cluster.run(failedNode, "recover -y");
+            cluster.run(failedNode, "snapshot " + cluster.directory().resolve("etcd.db"));
+            cluster.run(failedNode, "backup now");
             cluster.verify();
         }
     }
@@ -53,8 +53,8 @@ final class FailureGoldenIT {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node node = cluster.node(3);
             Path data = node.agent().dataDirectory().resolve("member");
-            Path unmounted = cluster.directory().resolve("unmounted");
-            Commands.writeScript(node.agent().hookDirectory().resolve("unmount"), "mv " + data + " " + unmounted);
+            Path unmountedPath = cluster.directory().resolve("unmounted");
+            Commands.writeScript(node.agent().hookDirectory().resolve("unmount"), "mv " + data + " " + unmountedPath);
             cluster.record("restart-failed");
             cluster.comment("The hook makes the data unavailable, so etcd must not be started.");
             cluster.run(node, "restart --hook unmount");
@@ -86,15 +86,15 @@ final class FailureGoldenIT {
     @Tag("long")
     void recover_diskLost_matchesGoldenFile() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
-            Node failed = cluster.node(3);
+            Node failedNode = cluster.node(3);
             cluster.record("recover");
-            failed.agent().destroyEtcd();
-            FileTree.delete(failed.agent().dataDirectory().resolve("member"));
-            cluster.awaitUnitDown(failed);
+            failedNode.agent().destroyEtcd();
+            FileTree.delete(failedNode.agent().dataDirectory().resolve("member"));
+            cluster.awaitUnitDown(failedNode);
             cluster.comment("etcd-3 has lost its data.");
-            cluster.run(failed, "diagnose");
-            cluster.run(failed, "start");
-            cluster.run(failed, "recover --settle 0s --reason 'disk replaced'", "y");
+            cluster.run(failedNode, "diagnose");
+            cluster.run(failedNode, "start");
+            cluster.run(failedNode, "recover --settle 0s --reason 'disk replaced'", "y");
             cluster.verify();
         }
     }

@@ -175,20 +175,20 @@ final class FileCommandsGoldenTest {
     private void writeWals() throws IOException {
         newWal(directory.resolve("data")).save(1024);
 
-        WalWriter flipped =
+        WalWriter bitFlipWal =
                 newWal(directory.resolve("bit-flip")).put(4, 2, "flipped").put(5, 2, "unread");
-        List<Integer> recordEnds = flipped.save(1024);
-        byte[] bytes = Files.readAllBytes(flipped.file());
+        List<Integer> recordEnds = bitFlipWal.save(1024);
+        byte[] bytes = Files.readAllBytes(bitFlipWal.file());
         bytes[recordEnds.get(recordEnds.size() - 3) + 30] ^= 1;
-        Files.write(flipped.file(), bytes);
+        Files.write(bitFlipWal.file(), bytes);
 
-        WalWriter torn = newWal(directory.resolve("torn"));
-        int end = torn.save(0).stream().mapToInt(Integer::intValue).max().orElseThrow();
-        Files.write(torn.file(), Arrays.copyOf(Files.readAllBytes(torn.file()), end - 12));
+        WalWriter tornWal = newWal(directory.resolve("torn"));
+        int end = tornWal.save(0).stream().mapToInt(Integer::intValue).max().orElseThrow();
+        Files.write(tornWal.file(), Arrays.copyOf(Files.readAllBytes(tornWal.file()), end - 12));
 
-        WalWriter incomplete = newWal(directory.resolve("incomplete"));
-        incomplete.save(1024);
-        Files.move(incomplete.file(), incomplete.file().resolveSibling("0000000000000001-0000000000000004.wal"));
+        WalWriter incompleteWal = newWal(directory.resolve("incomplete"));
+        incompleteWal.save(1024);
+        Files.move(incompleteWal.file(), incompleteWal.file().resolveSibling("0000000000000001-0000000000000004.wal"));
     }
 
     private static WalWriter newWal(Path dataDirectory) {

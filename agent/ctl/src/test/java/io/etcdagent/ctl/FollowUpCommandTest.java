@@ -28,26 +28,26 @@ class FollowUpCommandTest extends CtlFixture {
         return new GateView(name, false, false, "Evidence.", "Remedy", List.of(), false, retry, null);
     }
 
-    private static Script finished(OperationState state, GateView... gates) {
+    private static Script operationResponse(OperationState state, GateView... gates) {
         return FakeAgent.json(
                 ResponseFixtures.operation(OperationKind.REBUILD, state, Phase.CHECK, "Finished.", gates));
     }
 
     private OperationRequest runFollowUp(Script response, String... arguments) throws Exception {
-        FakeAgent agent = startAgent(response, finished(OperationState.SUCCEEDED));
+        FakeAgent agent = startAgent(response, operationResponse(OperationState.SUCCEEDED));
         CtlResult result = ctl(arguments);
         String output = (result.out() + result.err()).strip();
-        String printed = output.substring(output.lastIndexOf(": etcd-agentctl ") + ": etcd-agentctl ".length());
-        Process shell = new ProcessBuilder("sh", "-c", "printf '%s\\n' " + printed).start();
+        String printedCommand = output.substring(output.lastIndexOf(": etcd-agentctl ") + ": etcd-agentctl ".length());
+        Process shell = new ProcessBuilder("sh", "-c", "printf '%s\\n' " + printedCommand).start();
         String shellArguments = new String(shell.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        assertEquals(0, ctl(shellArguments.lines().toArray(String[]::new)).exitCode(), printed);
+        assertEquals(0, ctl(shellArguments.lines().toArray(String[]::new)).exitCode(), printedCommand);
         return Messages.read(agent.requests().get(1).body().getBytes(StandardCharsets.UTF_8), OperationRequest.class);
     }
 
     @Test
-    void retry_repeatsOptionsAndAddsThoseOfFailedGates() throws Exception {
+    void retry_keepsOptionsAndAddsRetryOptions() throws Exception {
         OperationRequest request = runFollowUp(
-                finished(
+                operationResponse(
                         OperationState.REFUSED,
                         failedGate("latest-data", RetryOption.override(GateId.LATEST_DATA)),
                         failedGate("confirmed", new RetryOption("--confirm", "1f"))),
@@ -89,7 +89,7 @@ class FollowUpCommandTest extends CtlFixture {
 
     @Test
     void rebuild_successfulDryRun_printsRealCommand() throws Exception {
-        GateView confirmed = new GateView(
+        GateView confirmedGate = new GateView(
                 GateId.CONFIRMED.wireName(),
                 true,
                 true,
@@ -102,12 +102,17 @@ class FollowUpCommandTest extends CtlFixture {
 
         assertEquals(
                 OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withCluster("1f"),
-                runFollowUp(finished(OperationState.SUCCEEDED, confirmed), "rebuild", "--dry-run", "--backup", "b.db"));
+                runFollowUp(
+                        operationResponse(OperationState.SUCCEEDED, confirmedGate),
+                        "rebuild",
+                        "--dry-run",
+                        "--backup",
+                        "b.db"));
     }
 
     @Test
     void retry_gateWithoutRetryOption_isNotPrinted() throws Exception {
-        startAgent(finished(
+        startAgent(operationResponse(
                 OperationState.REFUSED,
                 failedGate("no-quorum", null),
                 failedGate("latest-data", RetryOption.override(GateId.LATEST_DATA))));

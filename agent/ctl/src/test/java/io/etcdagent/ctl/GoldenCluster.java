@@ -25,10 +25,10 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Real agents beside a real etcd cluster, and a transcript of the commands that are run against them.
+ * A real etcd cluster with agents, and a transcript of the commands that are run against it.
  *
- * <p>etcd lists members in the order of their random IDs. To keep transcripts stable, nodes are numbered in that
- * order, and node 1 is made the leader.
+ * <p>etcd lists members in the order of their random IDs. To keep transcripts stable, nodes are numbered in that order,
+ * and node 1 is made the leader.
  */
 final class GoldenCluster implements AutoCloseable {
 
@@ -98,7 +98,7 @@ final class GoldenCluster implements AutoCloseable {
         recordNow(name);
     }
 
-    /** Starts a new transcript, whatever the state of the cluster. */
+    /** Starts a new transcript without waiting for the cluster to become idle. */
     void recordNow(String name) {
         transcript = new Transcript(name);
     }

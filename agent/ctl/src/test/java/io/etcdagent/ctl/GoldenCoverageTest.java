@@ -44,12 +44,12 @@ final class GoldenCoverageTest extends CtlFixture {
     @Test
     void everyCommand_hasSuccessfulTranscript() {
         // picocli generates the completion script, and a watch runs until it fails or is interrupted.
-        assertEquals(List.of("watch", "completion"), commandsWithout(invocation -> invocation.status() == 0));
+        assertEquals(List.of("watch", "completion"), findUncoveredCommands(invocation -> invocation.status() == 0));
     }
 
     @Test
     void everyCommand_hasFailedTranscript() {
-        assertEquals(List.of(), commandsWithout(invocation -> invocation.status() != 0));
+        assertEquals(List.of(), findUncoveredCommands(invocation -> invocation.status() != 0));
     }
 
     @Test
@@ -75,7 +75,7 @@ final class GoldenCoverageTest extends CtlFixture {
     }
 
     /** Returns the commands without subcommands for which no invocation meets the condition. */
-    private List<String> commandsWithout(Predicate<Invocation> condition) {
+    private List<String> findUncoveredCommands(Predicate<Invocation> condition) {
         return commands().entrySet().stream()
                 .filter(command -> command.getValue().getSubcommands().isEmpty())
                 .map(Map.Entry::getKey)

@@ -60,7 +60,7 @@ final class InspectCommandsTest extends CtlFixture {
             new MemberHealth("4f", "", null, MemberVerdict.UNSTARTED, false, true, 0, 0, 0, 0, "", null);
 
     @Test
-    void health_noResponse_timesOutAsConfigured() throws IOException {
+    void health_noResponse_timesOut() throws IOException {
         startAgent((request, connection) -> connection.awaitClose());
 
         assertEquals(6, assertErrContains("request timed out", ctl("health", "--timeout", "200ms")));
@@ -226,7 +226,7 @@ final class InspectCommandsTest extends CtlFixture {
     }
 
     @Test
-    void alarms_raisedByRemovedMember_marksIt() throws IOException {
+    void alarms_removedMember_isLabeledNotAMember() throws IOException {
         startAgent(json(new AlarmsView(List.of(new AlarmView("9f", "", "NOSPACE", "Description.", "Remedy.")))));
 
         assertOutContains("NOSPACE on 9f (not a member)\n", ctl("alarms"));

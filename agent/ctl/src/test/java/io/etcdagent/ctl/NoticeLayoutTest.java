@@ -57,6 +57,7 @@ final class NoticeLayoutTest extends CtlFixture {
         NextStep step = new NextStep("On etcd-3, run", "etcd-agentctl diagnose");
 
         assertEquals(
-                List.of("Next: on etcd-3, run: etcd-agentctl diagnose"), NoticeLayout.nextSteps(List.of(step, step)));
+                List.of("Next: on etcd-3, run: etcd-agentctl diagnose"),
+                NoticeLayout.formatNextSteps(List.of(step, step)));
     }
 }

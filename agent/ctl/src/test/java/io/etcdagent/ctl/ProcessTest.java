@@ -105,7 +105,7 @@ Next:
                         .waitFor());
     }
 
-    /** This is what {@code head} does. */
+    /** Simulates piping the output to {@code head}. */
     @Test
     void keys_readerClosesPipe_exitsWithoutError() throws Exception {
         startAgent((request, connection) -> {

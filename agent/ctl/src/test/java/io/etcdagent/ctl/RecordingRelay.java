@@ -17,7 +17,8 @@ import java.util.function.Consumer;
 import java.util.regex.Pattern;
 
 /**
- * Forwards a Unix socket to an agent unchanged, and records the problem types in the responses, which are not printed.
+ * Proxies a Unix socket to an agent and records the problem types in the responses, because {@code etcd-agentctl} does
+ * not print them.
  */
 final class RecordingRelay implements Closeable {
 

@@ -33,14 +33,14 @@ final class RemoteCtlTest extends CtlFixture {
         client = ca.issue("me", "DNS:me");
     }
 
-    private static String health(String host, Path cert, Path key, Path ca) {
+    private static String healthCommand(String host, Path cert, Path key, Path ca) {
         return "health --host " + host + " --cert " + cert + " --key " + key + " --cacert " + ca;
     }
 
     @Test
     void host_connectsWithMutualTls() throws Exception {
         try (FakeTlsAgent agent = new FakeTlsAgent(server, ca.ca(), FakeAgent.json(ResponseFixtures.healthyReport()))) {
-            CtlResult result = ctl(health("127.0.0.1:" + agent.port(), client.cert(), client.key(), ca.ca())
+            CtlResult result = ctl(healthCommand("127.0.0.1:" + agent.port(), client.cert(), client.key(), ca.ca())
                     .split(" ", -1));
             assertEquals(0, result.exitCode(), result.err());
             assertEquals(List.of("TLSv1.3 CN=me"), agent.clients());
@@ -49,27 +49,29 @@ final class RemoteCtlTest extends CtlFixture {
 
     @Test
     void host_incompleteOrInvalidOptions_isUsageError() {
-        assertUsage("use --host, --cert, --key and --cacert together", "health --host db1");
-        assertUsage("use --host, --cert, --key and --cacert together", "health --cert " + client.cert());
-        assertUsage("without --socket", health("db1", client.cert(), client.key(), ca.ca()) + " --socket a.sock");
-        assertUsage("must be between 1 and 65535", health("db1:99999", client.cert(), client.key(), ca.ca()));
-        assertUsage("none.pem: no such file", health("db1", Path.of("none.pem"), client.key(), ca.ca()));
+        assertUsageError("use --host, --cert, --key and --cacert together", "health --host db1");
+        assertUsageError("use --host, --cert, --key and --cacert together", "health --cert " + client.cert());
+        assertUsageError(
+                "without --socket", healthCommand("db1", client.cert(), client.key(), ca.ca()) + " --socket a.sock");
+        assertUsageError(
+                "must be between 1 and 65535", healthCommand("db1:99999", client.cert(), client.key(), ca.ca()));
+        assertUsageError("none.pem: no such file", healthCommand("db1", Path.of("none.pem"), client.key(), ca.ca()));
     }
 
     @Test
     void host_worldReadableKey_isRejected() throws Exception {
         Path key = Files.copy(client.key(), directory.resolve("world-readable.pem"));
         Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-r--r--"));
-        assertUsage(": chmod o= " + key, health("db1", client.cert(), key, ca.ca()));
+        assertUsageError(": chmod o= " + key, healthCommand("db1", client.cert(), key, ca.ca()));
     }
 
     @Test
     void host_commandReadsLocalFiles_isRejected() {
-        assertUsage("does not support --host", "db check --host db1 --file " + directory.resolve("db"));
-        assertUsage("does not support --host", "wal summary --host db1 --dir " + directory);
+        assertUsageError("does not support --host", "db check --host db1 --file " + directory.resolve("db"));
+        assertUsageError("does not support --host", "wal summary --host db1 --dir " + directory);
     }
 
-    private void assertUsage(String expectedError, String line) {
+    private void assertUsageError(String expectedError, String line) {
         CtlResult result = ctl(line.split(" ", -1));
         assertEquals(2, result.exitCode(), result.err());
         assertTrue(result.err().contains(expectedError), result.err());

@@ -57,14 +57,14 @@ final class RolloutCommandsTest extends CtlFixture {
     }
 
     @Test
-    void rollingRestart_inPipe_printsOneLinePerChangeOfBlockingGates() throws IOException {
+    void rollingRestart_piped_printsLineWhenBlockingGatesChange() throws IOException {
         startAgent(
                 json(202, IN_PROGRESS),
                 lines(
-                        waiting(Phase.CHECK, "9000 entries behind", FAILED_GATE),
-                        waiting(Phase.CHECK, "12 entries behind", FAILED_GATE),
+                        waitingRollout(Phase.CHECK, "9000 entries behind", FAILED_GATE),
+                        waitingRollout(Phase.CHECK, "12 entries behind", FAILED_GATE),
                         IN_PROGRESS,
-                        waiting(Phase.VERIFY, "waiting for no-alarm", SOFT_GATE),
+                        waitingRollout(Phase.VERIFY, "waiting for no-alarm", SOFT_GATE),
                         FINISHED));
 
         assertEquals(new CtlResult(0, """
@@ -78,7 +78,7 @@ final class RolloutCommandsTest extends CtlFixture {
                 """, ""), ctl("rolling-restart", "-y"));
     }
 
-    private static RolloutView waiting(Phase phase, String message, GateView gate) {
+    private static RolloutView waitingRollout(Phase phase, String message, GateView gate) {
         return rollout("r-1", RolloutState.RUNNING, member(1, RUNNING, phase, message, gate), SECOND_PENDING);
     }
 
@@ -116,7 +116,7 @@ final class RolloutCommandsTest extends CtlFixture {
 
     @Test
     void status_aborted_printsFailureDetailsAndCommandForRemainingMembers() throws IOException {
-        RolloutMemberView failed = new RolloutMemberView(
+        RolloutMemberView failedMember = new RolloutMemberView(
                 "2f",
                 "etcd-2",
                 FAILED,
@@ -132,7 +132,7 @@ final class RolloutCommandsTest extends CtlFixture {
                         "r-1",
                         RolloutState.ABORTED,
                         FIRST_SUCCEEDED,
-                        failed,
+                        failedMember,
                         member(3, PENDING, null, ""),
                         member(4, SKIPPED, null, "Up to date."))
                 .toBuilder()
@@ -162,7 +162,8 @@ final class RolloutCommandsTest extends CtlFixture {
 
     @Test
     void status_defragmentation_printsFreedSpace() throws IOException {
-        startAgent(json(rollout("r-1", RolloutState.SUCCEEDED, defragmented(28 << 20), defragmented(41 << 20))));
+        startAgent(json(
+                rollout("r-1", RolloutState.SUCCEEDED, defragmentedMember(28 << 20), defragmentedMember(41 << 20))));
 
         CtlResult result = ctl("rollout");
 
@@ -170,7 +171,7 @@ final class RolloutCommandsTest extends CtlFixture {
         assertOutContains("freed nothing (40.0 MiB -> 41.0 MiB)", result);
     }
 
-    private static RolloutMemberView defragmented(long bytesAfter) {
+    private static RolloutMemberView defragmentedMember(long bytesAfter) {
         return new RolloutMemberView(
                 "1f",
                 "etcd-1",

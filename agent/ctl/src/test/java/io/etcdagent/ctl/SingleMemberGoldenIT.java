@@ -161,8 +161,8 @@ final class SingleMemberGoldenIT {
             String address = cluster.agents().remoteAddress(node.agent());
             String tlsOptions =
                     "--cert " + observer.certificate() + " --key " + observer.key() + " --cacert " + ca.ca();
-            String local = "--unix-socket " + node.agent().socket() + " http://agent";
-            String postJson = local + "/v1/operations -H 'Content-Type: application/json' ";
+            String localTarget = "--unix-socket " + node.agent().socket() + " http://agent";
+            String postJson = localTarget + "/v1/operations -H 'Content-Type: application/json' ";
             Path largeBody = Files.writeString(directory.resolve("large.json"), " ".repeat(1 << 20));
             cluster.record("api-errors");
             cluster.comment("A remote client with the role observe.");
@@ -170,8 +170,8 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "restart --host " + address + " " + tlsOptions);
             curl(cluster, "https://" + address + "/v1/keys " + tlsOptions);
             cluster.comment("Requests that etcd-agentctl never sends.");
-            curl(cluster, local + "/v1/health -X DELETE");
-            curl(cluster, local + "/v1/operations -d kind=restart");
+            curl(cluster, localTarget + "/v1/health -X DELETE");
+            curl(cluster, localTarget + "/v1/operations -d kind=restart");
             curl(cluster, postJson + "-d @" + largeBody);
             String dryRun = postJson + "-H 'Idempotency-Key: k1' -d '{\"kind\":\"%s\",\"dryRun\":true}'";
             curl(dryRun.formatted("restart"));

@@ -18,8 +18,8 @@ public enum Color {
     private static final List<Color> VALUES = List.of(values());
 
     /**
-     * Precedes text in this style, while the marker of PLAIN ends it. The markers are consecutive Unicode
-     * noncharacters, in the order of the constants.
+     * Marks the start of text in this style. The marker of {@link #PLAIN} marks the end. The markers are consecutive
+     * Unicode noncharacters, in declaration order.
      */
     private final char marker;
 
@@ -53,7 +53,7 @@ public enum Color {
         if (isPrintableAscii(line)) {
             return line;
         }
-        StringBuilder render = new StringBuilder(line.length() + 16);
+        StringBuilder output = new StringBuilder(line.length() + 16);
         Color current = PLAIN;
         int index = 0;
         while (index < line.length()) {
@@ -61,19 +61,19 @@ public enum Color {
             index += Character.charCount(codePoint);
             if (isMarker(codePoint)) {
                 current = VALUES.get(codePoint - PLAIN.marker);
-                render.append(colorEnabled ? current.escapeSequence() : "");
+                output.append(colorEnabled ? current.escapeSequence() : "");
             } else if (codePoint == '\n' || codePoint == '\r' || codePoint == '\t') {
-                render.append(' ');
+                output.append(' ');
             } else if (KeyFormat.isPrintable(codePoint)) {
-                render.appendCodePoint(codePoint);
+                output.appendCodePoint(codePoint);
             } else {
                 for (char unit : Character.toChars(codePoint)) {
-                    render.append("\\u").append(HexFormat.of().toHexDigits(unit));
+                    output.append("\\u").append(HexFormat.of().toHexDigits(unit));
                 }
             }
         }
         // Reset the style, so that a stray marker in untrusted text cannot affect later lines.
-        return render.append(colorEnabled && current != PLAIN ? PLAIN.escapeSequence() : "")
+        return output.append(colorEnabled && current != PLAIN ? PLAIN.escapeSequence() : "")
                 .toString();
     }
 

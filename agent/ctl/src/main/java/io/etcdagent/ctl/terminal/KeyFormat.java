@@ -21,26 +21,26 @@ public final class KeyFormat {
      * other bytes {@code \xNN}.
      */
     public static String format(byte[] bytes) {
-        StringBuilder format = new StringBuilder(bytes.length + 16);
+        StringBuilder text = new StringBuilder(bytes.length + 16);
         int index = 0;
         while (index < bytes.length) {
             int length = characterLength(bytes, index);
             switch (bytes[index]) {
-                case '\\' -> format.append("\\\\");
-                case '\n' -> format.append("\\n");
-                case '\r' -> format.append("\\r");
-                case '\t' -> format.append("\\t");
+                case '\\' -> text.append("\\\\");
+                case '\n' -> text.append("\\n");
+                case '\r' -> text.append("\\r");
+                case '\t' -> text.append("\\t");
                 default -> {
                     if (bytes[index] >= ' ' && bytes[index] < 0x7f) {
-                        format.append((char) bytes[index]);
+                        text.append((char) bytes[index]);
                     } else {
-                        appendCharacter(format, Arrays.copyOfRange(bytes, index, index + length));
+                        appendCharacter(text, Arrays.copyOfRange(bytes, index, index + length));
                     }
                 }
             }
             index += length;
         }
-        return format.toString();
+        return text.toString();
     }
 
     /** Returns the length of the UTF-8 sequence at the index, or 1 if the sequence is invalid. */
@@ -88,12 +88,12 @@ public final class KeyFormat {
      * @throws IllegalArgumentException if the text contains an invalid escape sequence
      */
     public static byte[] parse(String text) {
-        ByteArrayOutputStream parse = new ByteArrayOutputStream();
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
         int end = 0;
         for (Matcher escape = ESCAPE.matcher(text); escape.find(); end = escape.end()) {
-            parse.writeBytes(text.substring(end, escape.start()).getBytes(StandardCharsets.UTF_8));
+            bytes.writeBytes(text.substring(end, escape.start()).getBytes(StandardCharsets.UTF_8));
             String sequence = escape.group(1);
-            parse.write(
+            bytes.write(
                     switch (sequence) {
                         case "\\" -> '\\';
                         case "n" -> '\n';
@@ -103,7 +103,7 @@ public final class KeyFormat {
                         default -> HexFormat.fromHexDigits(sequence, 1, 3);
                     });
         }
-        parse.writeBytes(text.substring(end).getBytes(StandardCharsets.UTF_8));
-        return parse.toByteArray();
+        bytes.writeBytes(text.substring(end).getBytes(StandardCharsets.UTF_8));
+        return bytes.toByteArray();
     }
 }

@@ -1,11 +1,11 @@
 package io.etcdagent.ctl.terminal;
 
 import java.util.List;
-import java.util.Optional;
 import java.util.Timer;
 import java.util.TimerTask;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A block of lines at the bottom of the terminal that is redrawn on each change and once per second. Long lines are
@@ -24,33 +24,33 @@ public final class LiveScreen implements AutoCloseable {
     private final Terminal terminal;
     private final Timer timer = new Timer("screen", true);
 
-    // Guarded by this, as is the terminal.
+    // The following fields and all terminal output are guarded by this.
     private Supplier<List<String>> frame = List::of;
-    private Optional<String> notice = Optional.empty();
+    private @Nullable String notice;
     private int drawnLines;
     private boolean closed;
 
     public LiveScreen(Terminal terminal) {
         this.terminal = terminal;
-        TimerTask tick = new TimerTask() {
+        TimerTask refreshTask = new TimerTask() {
             @Override
             public void run() {
                 draw();
             }
         };
-        timer.scheduleAtFixedRate(tick, REFRESH_INTERVAL_MILLIS, REFRESH_INTERVAL_MILLIS);
+        timer.scheduleAtFixedRate(refreshTask, REFRESH_INTERVAL_MILLIS, REFRESH_INTERVAL_MILLIS);
     }
 
     /** Replaces the content. The supplier is called immediately, and then once per second. */
     public synchronized void show(Supplier<List<String>> lines) {
         frame = lines;
-        notice = Optional.empty();
+        notice = null;
         draw();
     }
 
     /** Shows a line below the content until the next call of {@link #show}. */
     public synchronized void showNotice(String line) {
-        notice = Optional.of(line);
+        notice = line;
         draw();
     }
 
@@ -65,7 +65,7 @@ public final class LiveScreen implements AutoCloseable {
         text.append('\r').append(CLEAR_DOWN);
         // Leave the cursor on a new line below the frame.
         List<String> lines =
-                Stream.concat(frame.get().stream(), notice.stream()).toList();
+                Stream.concat(frame.get().stream(), Stream.ofNullable(notice)).toList();
         lines.forEach(
                 line -> text.append(Color.render(line, terminal.colorEnabled())).append('\n'));
         terminal.out().print(text.append(WRAP));

@@ -28,7 +28,7 @@ public final class StandardOutput extends OutputStream {
     private static final int S_IFSOCK = 0xC000;
     private static final int O_NONBLOCK = 0x800;
 
-    private final OutputStream descriptor = new FileOutputStream(FileDescriptor.out);
+    private final OutputStream delegate = new FileOutputStream(FileDescriptor.out);
     private @Nullable IOException failure;
 
     /** Returns a buffered stream that encodes as UTF-8 regardless of the locale. */
@@ -47,7 +47,7 @@ public final class StandardOutput extends OutputStream {
             throw failure;
         }
         try {
-            descriptor.write(bytes, offset, length);
+            delegate.write(bytes, offset, length);
         } catch (IOException e) {
             failure = e;
             throw e;
@@ -69,14 +69,14 @@ public final class StandardOutput extends OutputStream {
         try {
             int mode = (Integer) Files.getAttribute(Path.of("/proc/self/fd/1"), "unix:mode");
             int fileType = mode & S_IFMT;
-            return (fileType == S_IFIFO || fileType == S_IFSOCK) && (flags() & O_NONBLOCK) == 0;
+            return (fileType == S_IFIFO || fileType == S_IFSOCK) && (readStatusFlags() & O_NONBLOCK) == 0;
         } catch (IOException e) {
             return false;
         }
     }
 
     /** Returns the file status flags of the output, which the kernel prints in octal (proc_pid_fdinfo(5)). */
-    private static int flags() throws IOException {
+    private static int readStatusFlags() throws IOException {
         try (Stream<String> lines = Files.lines(Path.of("/proc/self/fdinfo/1"))) {
             return lines.filter(line -> line.startsWith("flags:"))
                     .findFirst()

@@ -34,10 +34,10 @@ public final class Table {
                 }
             }
         }
-        return rows.stream().map(row -> line(row, widths)).toList();
+        return rows.stream().map(row -> formatRow(row, widths)).toList();
     }
 
-    private static String line(List<String> row, List<Integer> widths) {
+    private static String formatRow(List<String> row, List<Integer> widths) {
         int last = row.size() - 1;
         while (last > 0 && row.get(last).isEmpty()) {
             last--;

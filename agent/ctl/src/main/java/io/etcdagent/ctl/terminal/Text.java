@@ -18,12 +18,12 @@ public final class Text {
     }
 
     /** Returns a member's name and ID, or only its ID if it has no name. */
-    public static String member(String name, String id) {
+    public static String formatMember(String name, String id) {
         return name.isEmpty() ? id : name + " (" + id + ')';
     }
 
     /** Formats a duration, such as {@code 0.4s}, {@code 12.0s}, {@code 3m05s} or {@code 2h07m}. */
-    public static String duration(Duration duration) {
+    public static String formatDuration(Duration duration) {
         long tenths = Math.max(0, duration.toMillis()) / 100;
         long seconds = tenths / 10;
         if (seconds < 60) {
@@ -36,16 +36,17 @@ public final class Text {
     }
 
     /**
-     * Returns the time from {@code started} to {@code ended}, or to {@code now} if {@code ended} is null. For display
-     * only, because the timestamps may come from different hosts. Returns empty if {@code started} is null or a
+     * Returns the time from {@code startedAt} to {@code endedAt}, or to {@code now} if {@code endedAt} is null. For display
+     * only, because the timestamps may come from different hosts. Returns empty if {@code startedAt} is null or a
      * timestamp is invalid.
      */
-    public static Optional<Duration> elapsed(@Nullable String started, @Nullable String ended, Instant now) {
-        if (started == null) {
+    public static Optional<Duration> elapsed(@Nullable String startedAt, @Nullable String endedAt, Instant now) {
+        if (startedAt == null) {
             return Optional.empty();
         }
         try {
-            return Optional.of(Duration.between(Instant.parse(started), ended == null ? now : Instant.parse(ended)));
+            return Optional.of(
+                    Duration.between(Instant.parse(startedAt), endedAt == null ? now : Instant.parse(endedAt)));
         } catch (DateTimeException e) {
             return Optional.empty();
         }

@@ -1,4 +1,4 @@
-/** Prints to a terminal, a pipe or a file. This package knows nothing about agents and commands. */
+/** Output to a terminal, a pipe or a file. This package does not depend on the agent client or the commands. */
 @NullMarked
 package io.etcdagent.ctl.terminal;
 
