@@ -27,8 +27,8 @@ final class AcceptRollbackCommand implements Subcommand {
 
     @Option(
             names = "--force",
-            description = "Assert what the agent cannot verify: that unreachable members of the previous cluster are"
-                    + " down, and that data it cannot compare is identical")
+            description = "Assume that unreachable members of the old cluster are down and that the members'"
+                    + " data matches, even if this cannot be verified")
     private boolean force;
 
     @Override

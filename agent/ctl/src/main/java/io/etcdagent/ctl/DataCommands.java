@@ -88,8 +88,7 @@ final class DataCommands {
     @Command(
             name = "tables",
             description = {
-                "Show which key prefixes take the most space",
-                "Keys are grouped by prefix, largest group first.",
+                "Show the size of each table (key prefix), largest first",
                 "Old revisions are not counted. In etcd-agentctl members, IN USE includes them, and DB SIZE also"
                         + " includes unused space. To free both, run etcdctl compact, then etcd-agentctl defragment."
             },

@@ -92,7 +92,7 @@ final class DbCommand {
 
     @Command(
             name = "tables",
-            description = "Show which key prefixes take the most space",
+            description = "Show the size of each table (key prefix), largest first",
             footer = "  etcd-agentctl db tables --depth 3 --file /var/lib/etcd/member/snap/db")
     final class DbTablesCommand implements Subcommand {
 
@@ -259,7 +259,7 @@ final class DbCommand {
             }
             List<String> lines = new ArrayList<>(table.lines());
             if (!view.removed().isEmpty()) {
-                lines.add("Removed: " + String.join(", ", view.removed()));
+                lines.add("Removed members: " + String.join(", ", view.removed()));
             }
             return lines;
         }

@@ -109,7 +109,8 @@ final class KeyPrinter {
             }
             if (event != null && event.kind() == EventKind.DELETE) {
                 if (!options.raw) {
-                    terminal.printBuffered("deleted at revision " + key.modRevision());
+                    terminal.printBuffered(Color.BOLD.apply(formatKey(key.name())));
+                    terminal.printBuffered("  deleted at revision " + key.modRevision());
                 }
             } else if (key.size() == null) {
                 return reportFailure(Notice.of("The value exceeds the agent's size limit. Use etcdctl get instead."));
@@ -136,7 +137,7 @@ final class KeyPrinter {
                 + key.version() + prefixed(", lease ", key.lease()));
         byte[] value = decodeValue(key);
         KubernetesObject.of(value).ifPresent(object -> lines.add("  Kubernetes " + describe(object)));
-        lines.add("  value (" + formatValueSize(key) + " bytes):");
+        lines.add("  value (" + formatValueSize(key) + (value.length == 1 ? " byte):" : " bytes):"));
         boolean complete = full || value.length <= MAX_VALUE_BYTES_SHOWN;
         lines.add(KeyFormat.format(complete ? value : Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)));
         if (!complete) {

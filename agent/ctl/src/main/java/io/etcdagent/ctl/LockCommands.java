@@ -49,9 +49,8 @@ final class LockCommands {
             description = {
                 "Remove a stale disruption record (last resort)",
                 "A disruption record marks a member as down for maintenance. While it exists, no agent stops another"
-                        + " member. The agent that created the record removes it once its member is healthy. Run"
-                        + " unlock without OPERATION first to see the options. In that form, the exit status is 2"
-                        + " if a record exists."
+                        + " member. The agent that created the record removes it once its member is healthy.",
+                "Without OPERATION, shows the record and how to remove it, and exits with 2 if one exists."
             },
             footer = {
                 "  etcd-agentctl unlock",

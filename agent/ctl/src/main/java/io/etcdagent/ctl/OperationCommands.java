@@ -151,7 +151,7 @@ final class OperationCommands {
             name = "reboot-lock",
             synopsisSubcommandLabel = "acquire|release",
             description = {
-                "Keep other members up while another tool reboots this host",
+                "Block restarts while an external tool reboots this host",
                 "Tools that reboot hosts can acquire this lock first, so that only one etcd host is down at a time."
                         + " If you have no such tool, use restart --reboot or rolling-restart --reboot. To acquire"
                         + " the lock on every reboot, see REBOOTS in etcd-agent(8)."

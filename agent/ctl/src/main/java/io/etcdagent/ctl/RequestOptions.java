@@ -37,7 +37,7 @@ final class RequestOptions {
         @Option(
                 names = "--settle",
                 paramLabel = "DURATION",
-                description = "How long a member must stay healthy after its start (default: 2s)")
+                description = "How long a member must stay healthy after it starts (default: 2s)")
         private @Nullable Duration settle;
 
         /** Returns the settle time in seconds, or null for the agent's default. */

@@ -131,16 +131,20 @@ final class WalCommand {
         }
     }
 
-    /** Formats a corruption and how etcd handles it. */
+    /** Formats a corruption and, unless it prevents etcd from starting, how etcd handles it. */
     private static List<String> formatCorruption(WalCorruption corruption) {
-        Color color = corruption.etcdAction() == EtcdAction.REFUSE ? Color.RED : Color.YELLOW;
-        String consequence = switch (corruption.etcdAction()) {
+        return switch (corruption.etcdAction()) {
             case TRUNCATE ->
-                "etcd treats this as a torn write and truncates the WAL at startup. Acknowledged writes may be lost.";
-            case REFUSE -> "This prevents etcd from starting.";
-            case SKIP -> "etcd moves this file aside and starts without it.";
+                List.of(
+                        Color.YELLOW.apply(corruption.toString()),
+                        "  etcd treats this as a torn write and truncates the WAL at startup."
+                                + " Acknowledged writes may be lost.");
+            case REFUSE -> List.of(Color.RED.apply(corruption.toString()));
+            case SKIP ->
+                List.of(
+                        Color.YELLOW.apply(corruption.toString()),
+                        "  etcd moves this file aside and starts without it.");
         };
-        return List.of(color.apply(corruption.kind().wireName()) + ": " + corruption, "  " + consequence);
     }
 
     private static String formatUnsigned(long value) {

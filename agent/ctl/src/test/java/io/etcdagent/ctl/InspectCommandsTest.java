@@ -125,7 +125,7 @@ final class InspectCommandsTest extends CtlFixture {
     }
 
     @Test
-    void health_checks_listsWarningsAndAllChecksInDetail() throws IOException {
+    void health_listsOnlyWarningsUnlessDetailIsSet() throws IOException {
         startAgent(json(new HealthReport(
                 HEALTHY_CLUSTER,
                 List.of(),

@@ -188,7 +188,7 @@ final class SingleMemberGoldenIT {
             FileTree.delete(node.agent().stateDirectory());
             node.agent().start();
             cluster.awaitUnitDown(node);
-            cluster.comment("The agent was installed while etcd is down.");
+            cluster.comment("The agent was installed while etcd was down.");
             cluster.run(node, "restart");
             cluster.verify(
                     text -> text.replace(directory.toString(), "/pki").replace(addresses.address(1), "127.0.0.1"));

@@ -54,7 +54,7 @@ public final class Main {
               --check-config   Print each setting with its value and source, the discovered etcd
                                configuration, and any problems. Reads /etc/default/etcd-agent.
                                Run it as the agent's user: sudo -u etcd etcd-agent --check-config
-              --check-start    Check whether starting etcd now would be harmful. Used by the rescue timer.
+              --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.
               --data-paths     Print the directories that 'recover' and backups must be able to write to.
                                Used by etcd-agent-adapt to configure the sandbox of the service.
               --version        Print the version.

@@ -131,8 +131,7 @@ public final class RestartLock {
 
     public LockQueue queue() throws CoordinationException {
         return CoordinationException.wrap(
-                "Cannot read the restart lock " + keys.restartLockName(),
-                () -> new LockQueue(etcd.list(keys.restartLockQueue(), callTimeout)));
+                "Cannot read the restart lock", () -> new LockQueue(etcd.list(keys.restartLockQueue(), callTimeout)));
     }
 
     /** Returns a one-line description of a queue entry, which may have been created by {@code etcdctl lock}. */

@@ -73,9 +73,7 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
                 String duration =
                         timeout.map(time -> " after " + formatDuration(time)).orElse("");
                 yield exception(
-                        kind,
-                        isEtcdError ? action + " failed: " + errorText : action + " timed out" + duration,
-                        failure);
+                        kind, isEtcdError ? action + " failed: " + errorText : "request timed out" + duration, failure);
             }
             case UNREACHABLE -> exception(kind, isEtcdError ? errorText : describeTransportError(status), failure);
             case PERMISSION_DENIED -> permissionDenied(refusal, credentials.remedy(permission, errorText), failure);

@@ -156,7 +156,7 @@ public final class Router {
             throw ProblemType.NOT_FOUND.toException("Unknown path. See GET /openapi.yaml for the available routes.");
         }
         String allow = String.join(", ", allowed);
-        return document(ProblemType.METHOD_NOT_ALLOWED.toProblem("Method not allowed. Allowed methods: " + allow + '.'))
+        return document(ProblemType.METHOD_NOT_ALLOWED.toProblem("Allowed methods: " + allow + '.'))
                 .withHeader("Allow", allow);
     }
 

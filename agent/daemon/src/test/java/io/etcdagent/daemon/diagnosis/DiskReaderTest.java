@@ -187,7 +187,7 @@ final class DiskReaderTest {
         corruptSegment(wal -> wal[new String(wal, StandardCharsets.ISO_8859_1).indexOf("key2")] ^= 1);
         FindingView cause = assertFinding(
                 DiagnosisId.WAL_CORRUPT,
-                "The WAL is corrupt: .*" + segment.getFileName() + ": at byte \\d+: ",
+                "The WAL is corrupt: .*" + segment.getFileName() + ", offset \\d+: ",
                 diagnoseStoppedMember(LAST_INDEX));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         Files.write(segment, new byte[0]);

@@ -76,7 +76,7 @@ class GrpcErrorMapperTest {
     @Test
     void map_timeout_reportsActionAndDuration() {
         assertEquals(
-                "read of a timed out after 1500 ms (http://127.0.0.1:2379)",
+                "request timed out after 1500 ms (http://127.0.0.1:2379)",
                 map(Status.DEADLINE_EXCEEDED.withDescription("context timed out"))
                         .getMessage());
     }

@@ -372,11 +372,12 @@ public final class MvccStore {
         long latest = latestRevision(compaction);
         long revision = requestedRevision.orElse(latest);
         if (revision < compaction.revision()) {
-            throw new IOException(
-                    "revision " + revision + " has been compacted; the oldest available is " + compaction.revision());
+            throw new IOException("Revision " + revision + " has been compacted. The oldest available revision is "
+                    + compaction.revision() + ".");
         }
         if (revision > latest) {
-            throw new IOException("revision " + revision + " is not in this file; the latest is " + latest);
+            throw new IOException(
+                    "Revision " + revision + " is not in this file. The latest revision is " + latest + ".");
         }
         return revision;
     }

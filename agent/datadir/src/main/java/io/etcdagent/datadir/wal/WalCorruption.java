@@ -51,6 +51,7 @@ public record WalCorruption(Kind kind, String file, long offset, String problem,
 
     @Override
     public String toString() {
-        return file + ": at byte " + offset + ": " + problem;
+        // Errors that concern the whole file have offset 0.
+        return file + (offset == 0 ? "" : ", offset " + offset) + ": " + problem;
     }
 }

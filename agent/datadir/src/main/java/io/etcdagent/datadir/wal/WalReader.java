@@ -380,7 +380,7 @@ public final class WalReader implements Closeable {
                         Kind.CHECKSUM,
                         offset,
                         String.format(
-                                "record checksum mismatch: stored %08x, computed %08x", storedCrc, crc.getValue()),
+                                "record checksum mismatch (stored %08x, computed %08x)", storedCrc, crc.getValue()),
                         paddedEnd,
                         isTorn(start, paddedEnd));
             }

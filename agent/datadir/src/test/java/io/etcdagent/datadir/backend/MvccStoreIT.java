@@ -107,11 +107,12 @@ class MvccStoreIT {
 
     private static void assertOutOfRangeRevisionsFail(EtcdFixture etcd, long firstRevision, long latest) {
         assertEquals(
-                "revision " + (firstRevision - 1) + " has been compacted; the oldest available is " + firstRevision,
+                "Revision " + (firstRevision - 1) + " has been compacted. The oldest available revision is "
+                        + firstRevision + ".",
                 assertThrows(IOException.class, () -> keys(etcd.databaseFile(), firstRevision - 1))
                         .getMessage());
         assertEquals(
-                "revision " + (latest + 1) + " is not in this file; the latest is " + latest,
+                "Revision " + (latest + 1) + " is not in this file. The latest revision is " + latest + ".",
                 assertThrows(IOException.class, () -> keys(etcd.databaseFile(), latest + 1))
                         .getMessage());
     }
