@@ -41,7 +41,7 @@ scenario_missing_data_blocks_start() {
     local member
     member=$(on_host host2 find "$(data_directory)" -maxdepth 2 -name member)
     expected_down=(host2)
-    assert install_hook move-data "mv $member $member.moved" host2 && assert exits_with 1 ctl host2 restart --hook move-data && assert output_contains 'stays down' &&
+    assert install_hook move-data "mv $member $member.moved" host2 && assert exits_with 1 ctl host2 restart --hook move-data && assert output_contains 'unsafe to start' &&
         assert exits_with 3 on_host host2 systemctl is-active etcd-agent-rescue.timer && assert exits_with 3 ctl host2 start &&
         assert exits_with 3 ctl host1 restart && assert output_contains no-other-disruption || return 1
     # Neither the rescue service nor a restarted agent may start etcd.
@@ -316,7 +316,7 @@ rebuild() {
         [ -n "$retry" ] || fail "the refusal has no next command: $output" || return 1
         exits_with 0 on_host host1 sh -c "$retry" </dev/null || return 1
     fi
-    reported_revision=$(sed -n 's/.* restoring .*: revision \([0-9]*\), from .*/\1/p' <<<"$output")
+    reported_revision=$(sed -n 's/.* restoring .* (revision \([0-9]*\), Raft index .*/\1/p' <<<"$output")
     join=$(sed -n 's/.*one host at a time: //p' <<<"$output")
     [ -n "$join" ] || fail "the rebuild printed no join command: $output" || return 1
     for name in "${cluster_hosts[@]:1}"; do exits_with 0 on_host "$name" sh -c "$join" </dev/null || return 1; done

@@ -409,8 +409,8 @@ final class OperationCommands {
                 return ExitCode.REFUSED;
             }
             String input = ctl.terminal()
-                    .prompt("Writes after the revision shown above will be lost. To rebuild, type the cluster name"
-                            + " (see the gate 'confirmed'):")
+                    .prompt("Writes after the restored revision will be lost. To rebuild, type the cluster name"
+                            + " (shown above):")
                     .orElse("");
             return input.isEmpty() ? ctl.reportNotConfirmed() : runner.run(rebuildRequest(input));
         }

@@ -112,10 +112,10 @@ final class OperationRunner {
                         .withDetail(operation.message());
     }
 
-    /** Returns a title such as {@code Restart on etcd-1 (7c37f7dc10558fae), operation 20261123-030000-0a1b2c3d}. */
+    /** Returns a title such as {@code Operation 20261123-030000-0a1b2c3d (restart) on etcd-1 (7c37f7dc10558fae)}. */
     static String formatTitle(OperationView operation) {
-        return operation.kind().displayName() + " on " + formatMember(operation.memberName(), operation.memberId())
-                + ", operation " + operation.id();
+        return "Operation " + operation.id() + " (" + operation.kind().wireName() + ") on "
+                + formatMember(operation.memberName(), operation.memberId());
     }
 
     static Color color(OperationState state) {

@@ -38,7 +38,7 @@ final class OperationCommandsTest extends CtlFixture {
     private static final OperationEvent STOPPING = event(3, RESTART, RUNNING, Phase.STOP, "stopping etcd");
     private static final OperationEvent FINISHED = event(60, RESTART, SUCCEEDED, Phase.CLEANUP, "Restarted.");
     private static final String PROGRESS = """
-            Restart on etcd-1 (1f), operation op-7
+            Operation op-7 (restart) on etcd-1 (1f)
                1.1s  queue        waiting for the lock
                3.3s  stop         stopping etcd
             Restarted.

@@ -80,7 +80,8 @@ final class BackupIT {
         BackupTask verification = runBackupTask(true);
 
         assertEquals(OperationState.FAILED, verification.state());
-        assertTrue(verification.message().contains(name + ".corrupt is corrupt"), verification::message);
+        assertTrue(verification.message().contains(name + " is corrupt"), verification::message);
+        assertTrue(verification.message().contains("renamed to *.corrupt"), verification::message);
         assertTrue(agent.client().backups().backups().get(0).corrupt());
     }
 }

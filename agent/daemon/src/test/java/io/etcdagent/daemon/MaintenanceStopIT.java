@@ -61,7 +61,7 @@ final class MaintenanceStopIT {
         assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
         assertRefused(() -> unlock(agent, "other-id", true), "not to other-id");
         assertRefused(() -> unlock(agent, stopId, false), "To start the member: etcd-agentctl start");
-        assertRefused(() -> unlock(peer, stopId, false), "Only the agent of");
+        assertRefused(() -> unlock(peer, stopId, false), "the record belongs to the agent on");
         assertNull(unlock(peer, stopId, true).disruption());
         assertEquals(Optional.empty(), agent.etcd());
 

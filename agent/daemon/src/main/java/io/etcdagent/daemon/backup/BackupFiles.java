@@ -195,9 +195,9 @@ public class BackupFiles {
             requestRehearsal(backup, member, info.compacted());
             return backup;
         } catch (EtcdException e) {
-            throw new SnapshotException("Cannot create a backup: " + e.getMessage(), e);
+            throw new SnapshotException("The request to etcd failed: " + e.getMessage(), e);
         } catch (IOException e) {
-            throw new SnapshotException("Cannot create a backup in " + directory + ": " + e, e);
+            throw new SnapshotException("Cannot write to " + directory + ": " + e, e);
         }
     }
 
@@ -315,12 +315,15 @@ public class BackupFiles {
             throw new SnapshotException("Cannot read backup " + backup.file() + ": " + e, e);
         } catch (SnapshotException e) {
             Path corruptFile = backup.file().resolveSibling(backup.name() + CORRUPT_SUFFIX);
+            String renameNote;
             try {
                 Files.move(backup.file(), corruptFile, StandardCopyOption.ATOMIC_MOVE);
+                renameNote = " and was renamed to *" + CORRUPT_SUFFIX;
             } catch (IOException ignored) {
-                corruptFile = backup.file();
+                renameNote = " and could not be renamed";
             }
-            throw new SnapshotException("Backup " + corruptFile + " is corrupt: " + e.getMessage(), e);
+            throw new SnapshotException(
+                    "Backup " + backup.file() + " is corrupt (" + e.getMessage() + ")" + renameNote + ".", e);
         }
     }
 

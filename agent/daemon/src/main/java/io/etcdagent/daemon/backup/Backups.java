@@ -537,8 +537,10 @@ public final class Backups implements AutoCloseable {
             }
         }
         if (!errors.isEmpty()) {
-            throw new SnapshotException("Unusable backups: " + errors.size() + " of " + candidates.size() + ". "
-                    + String.join("; ", errors));
+            String count = candidates.size() == 1
+                    ? ""
+                    : errors.size() + " of " + candidates.size() + " backups failed verification. ";
+            throw new SnapshotException(count + String.join(" ", errors));
         }
         return candidates.size() + (candidates.size() == 1 ? " backup is intact." : " backups are intact.");
     }

@@ -238,7 +238,7 @@ public final class RebuildGates {
                     new NextStep("To list the backups", "etcd-agentctl backup list"),
                     new NextStep("To rebuild from a backup", "etcd-agentctl rebuild --backup FILE"));
         }
-        return pass("The new cluster is created from " + source.description() + ".");
+        return pass("The new cluster will be created from " + source.description() + ".");
     }
 
     /** This gate is soft because a partly corrupt copy may be the only one left. */
@@ -328,8 +328,9 @@ public final class RebuildGates {
         GateResult result = confirmation.dryRun() && providedName == null
                 ? pass("A rebuild must be confirmed with the cluster name " + expectedName + ".")
                 : fail(
-                        "This cluster is " + expectedName + ", but the request "
-                                + (providedName == null ? "names no cluster" : "names " + providedName) + ".",
+                        providedName == null
+                                ? "Cluster name missing: expected '" + expectedName + "'."
+                                : "Cluster name mismatch: expected '" + expectedName + "', got '" + providedName + "'.",
                         "Make sure that you are on the right host.");
         return result.withRetry(new RetryOption("--confirm", expectedName));
     }

@@ -101,7 +101,7 @@ public final class RecoverGates {
         /**
          * The data can be moved.
          *
-         * @param description the source and destination of the move
+         * @param description the source and destination of the move, or empty if there is no data
          * @param freeBytes the free bytes on the file system of the data directory
          * @param requiredBytes the minimum bytes for the new data, including headroom
          * @param snapshotFreeBytes the free bytes on the file system of the snapshot
@@ -297,9 +297,12 @@ public final class RecoverGates {
 
     /** Passes if the data can be moved aside. The agent never deletes data. */
     private static GateResult dataDirectory(DataState data) {
-        return data instanceof DataState.Immovable immovable
-                ? fail("The data cannot be moved aside: " + immovable.reason() + ".", immovable.remedy())
-                : pass("To be moved aside: " + ((DataState.Movable) data).description() + ".");
+        if (data instanceof DataState.Immovable immovable) {
+            return fail("The data cannot be moved aside: " + immovable.reason() + ".", immovable.remedy());
+        }
+        String moves = ((DataState.Movable) data).description();
+        return pass(
+                moves.isEmpty() ? "There is no data to move aside." : "The old data will be moved from " + moves + ".");
     }
 
     /** Passes if there is room for the snapshot, and for the new data in addition to the old data. */

@@ -438,7 +438,7 @@ public final class StopGates {
         if (lock instanceof LockState.HeldByOther holder) {
             return fail(
                     "The restart lock is held by " + holder.description() + ".",
-                    "An operation that is requested now waits until the lock is released.",
+                    "A new operation would wait for the lock.",
                     SHOW_LOCK);
         }
         return fail(

@@ -74,8 +74,8 @@ public final class DisruptionUnlocker {
         if (!force) {
             if (!local) {
                 String command = "etcd-agentctl unlock " + operationId;
-                throw refusal(Notice.of("Only the agent of " + label
-                                + " can verify that its member is not about to be stopped.")
+                throw refusal(Notice.of("Unlock refused: the record belongs to the agent on " + label
+                                + ", which may still be about to stop its member.")
                         .withNext("On " + disruption.host(), command + " --reason TEXT")
                         .withNext("If that host or its agent is permanently lost", command + " --force --reason TEXT"));
             }
@@ -112,7 +112,8 @@ public final class DisruptionUnlocker {
 
     private void refuseIfStillDisrupted(Disruption disruption, String label) throws RequestRefusedException {
         if (disruption.kind() == OperationKind.STOP) {
-            throw refusal(Notice.of(label + " was stopped for maintenance.").withNext(NextCommands.START));
+            throw refusal(Notice.of("Unlock refused: " + label + " was stopped for maintenance.")
+                    .withNext(NextCommands.START));
         }
         if (disruption.kind() == OperationKind.REBOOT_LOCK
                 && operations.pendingWork() instanceof PendingWork.Maintenance maintenance) {

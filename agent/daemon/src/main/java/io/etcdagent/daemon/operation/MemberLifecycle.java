@@ -116,6 +116,7 @@ public final class MemberLifecycle {
     OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
         List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
         MemberStart start = newStart(run);
+        start.useBriefProgress();
         // Start first, so that no slow write prolongs the downtime.
         start.startIfNotRunning();
         if (start.harmfulStart().isPresent()) {
@@ -124,7 +125,7 @@ public final class MemberLifecycle {
         // A stop operation has not armed the timer yet. From here on, etcd must come up even if the agent dies.
         run.timerRenewal().ensureStarted();
         run.advance(Phase.START, "starting etcd");
-        run.advance(Phase.VERIFY, "waiting for the start gates");
+        run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates = start.awaitHealthyOrCrashLoop(time.after(verifyTimeout));
         if (start.harmfulStart().isPresent()) {
             return run.holdDown(start.harmfulStart().get(), priorFailures);

@@ -56,6 +56,7 @@ public final class MemberStart {
     private final Time time;
     private final Time.Signal sleeper;
 
+    private boolean briefProgress;
     private boolean startRefused;
     private @Nullable HarmfulStartException harmfulStart;
     private @Nullable Deadline nextStartAttempt;
@@ -98,11 +99,26 @@ public final class MemberStart {
             startRefused = false;
         } catch (HarmfulStartException e) {
             harmfulStart = e;
-            listener.reportProgress("etcd was not started. " + e.getMessage());
+            reportHarmfulStart(e);
         } catch (UnitException e) {
             startRefused = true;
             listener.reportProgress(
                     "cannot start etcd, retrying every " + START_RETRY_DELAY.toSeconds() + " s: " + e.getMessage());
+        }
+    }
+
+    /** Omits the cause of an unsafe start from progress messages, for callers that report it in their result. */
+    void useBriefProgress() {
+        briefProgress = true;
+    }
+
+    private void reportHarmfulStart(HarmfulStartException cause) {
+        String message = "etcd was not started. " + cause.getMessage();
+        if (briefProgress) {
+            log.warn("{}", message);
+            listener.reportProgress("not starting etcd: the preflight check failed");
+        } else {
+            listener.reportProgress(message);
         }
     }
 

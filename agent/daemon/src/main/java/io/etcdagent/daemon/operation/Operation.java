@@ -36,7 +36,7 @@ public abstract class Operation {
     }
 
     protected final void enterDryRun() {
-        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
+        run.events().enterPhase(Phase.CHECK, "checking the gates (dry run)");
     }
 
     /** Returns the result of a dry run, which lists all gates, including those that pass. */

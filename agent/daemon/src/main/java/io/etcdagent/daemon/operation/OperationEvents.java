@@ -160,7 +160,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
             nextWaitingReport = time.after(WAITING_REPORT_INTERVAL);
             // The message omits the remaining settle time, which would cause a new event each time.
             String message = Gate.containsOnly(GateId.SETTLED, failedGates)
-                    ? "all other start gates pass; waiting for the member to settle"
+                    ? "the member is healthy; waiting for it to settle"
                     : "waiting for " + Gate.summary(failedGates);
             updateProgress(view.phase(), message, failedGates);
         }

@@ -348,7 +348,7 @@ public final class OperationRun {
     }
 
     static Notice holdDownNotice(String memberLabel, List<String> causes) {
-        return Notice.of(memberLabel + " was not started and stays down, because starting it is unsafe.")
+        return Notice.of(memberLabel + " was left stopped because it is unsafe to start.")
                 .withDetails(causes)
                 .withDetail("No other member can be stopped until this one is started.")
                 .withNext("After fixing the cause", NextCommands.START.command());

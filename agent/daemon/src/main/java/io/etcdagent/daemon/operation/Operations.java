@@ -272,7 +272,7 @@ public final class Operations implements AutoCloseable {
         }
         Optional<String> blocker = hooks.blocker(hook);
         if (blocker.isPresent()) {
-            throw refusal(Reason.UNSUPPORTED, kind, Notice.of("Cannot run the hook: " + blocker.get()));
+            throw refusal(Reason.UNSUPPORTED, kind, Notice.of(blocker.get()));
         }
     }
 

@@ -264,7 +264,7 @@ public final class SafeStop {
 
     /** Disarms a rescue timer that a previous operation may have left armed, which would start the stopped member. */
     void disarmRescueTimer() throws OperationAbortedException {
-        run.enterPhase(Phase.RESCUE_TIMER, "disarming the rescue timer, so that etcd stays down");
+        run.enterPhase(Phase.RESCUE_TIMER, "disarming the rescue timer so that etcd stays stopped");
         try {
             rescueTimer().disarm();
         } catch (UnitException e) {

@@ -384,7 +384,7 @@ public final class RolloutPlanner {
         Optional<String> blocker = hooks.blocker(hook);
         return blocker.isEmpty()
                 ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook " + hook + " can run on this node.")
-                : GateView.fail(GateId.HOOK_RUNNABLE, "Cannot run on this node: " + blocker.get())
+                : GateView.fail(GateId.HOOK_RUNNABLE, blocker.get())
                         .withRemedy("Install the hook on every node, owned by root and executable.");
     }
 

@@ -28,7 +28,7 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
     /** Returns the reason why the hook is unsafe or cannot run, or empty if all checks pass. */
     Optional<String> blocker(String name) {
         if (!NAME_PATTERN.matcher(name).matches()) {
-            return Optional.of("invalid hook name '" + name + "': use at most 200 lowercase letters, digits, dots,"
+            return Optional.of("Invalid hook name '" + name + "': use at most 200 lowercase letters, digits, dots,"
                     + " underscores and hyphens, starting with a letter or digit");
         }
         Path file = directory.resolve(name);
@@ -49,11 +49,11 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
                     ? Optional.empty()
                     : Optional.of(file + " is not an executable file. For a script, run 'chmod 755 " + file + "'");
         } catch (NoSuchFileException e) {
-            return Optional.of("hook " + name + " not found: " + e.getFile() + " does not exist");
+            return Optional.of("Hook not found: " + file);
         } catch (AccessDeniedException e) {
-            return Optional.of("cannot check hook " + name + ": permission denied on " + e.getFile());
+            return Optional.of("Cannot check hook " + name + ": permission denied on " + e.getFile());
         } catch (IOException e) {
-            return Optional.of("cannot check hook " + name + ": " + e);
+            return Optional.of("Cannot check hook " + name + ": " + e);
         }
     }
 

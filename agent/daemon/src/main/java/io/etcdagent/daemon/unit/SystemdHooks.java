@@ -112,12 +112,12 @@ public final class SystemdHooks implements Hooks {
                         + " Run 'systemctl enable " + etcdUnit + "'");
             }
         } catch (SystemdException e) {
-            return Optional.of("cannot determine whether systemd can run the hook: " + e.getMessage());
+            return Optional.of("Cannot determine whether systemd can run the hook: " + e.getMessage());
         }
         return switch (loadState) {
             case "loaded" -> Optional.empty();
             case "not-found" ->
-                Optional.of("template unit " + type.templateName()
+                Optional.of("Template unit " + type.templateName()
                         + " not found. Install it from the etcd-agent package, then run 'systemctl daemon-reload'");
             default ->
                 Optional.of("systemd cannot load " + unit(name) + " (" + loadState + "). See 'systemctl status "

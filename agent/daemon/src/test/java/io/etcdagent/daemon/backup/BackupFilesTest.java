@@ -237,7 +237,8 @@ class BackupFilesTest {
         String message = assertThrows(SnapshotException.class, () -> files.verify(backup))
                 .getMessage();
 
-        assertTrue(message.contains(backup.name() + ".corrupt is corrupt: "), message);
+        assertTrue(message.contains(backup.name() + " is corrupt ("), message);
+        assertTrue(message.endsWith("was renamed to *.corrupt."), message);
         assertFalse(Files.exists(backup.file()));
         assertEquals(List.of(true), files.list().stream().map(Backup::corrupt).toList());
     }

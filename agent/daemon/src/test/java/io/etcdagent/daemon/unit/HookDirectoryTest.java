@@ -41,7 +41,7 @@ class HookDirectoryTest {
                 "", ".", "..", "../sh", "a/b", "-x", ".hidden", "_x", "Upgrade", "a b", "a\n", "a@b", "a\\x2db", "ä"
             })
     void blocker_invalidName_isRejected(String name) {
-        assertBlocked("invalid hook name", name);
+        assertBlocked("Invalid hook name", name);
     }
 
     @Test
@@ -49,17 +49,17 @@ class HookDirectoryTest {
         scripts.add("a".repeat(200), "");
 
         assertEquals(Optional.empty(), hookDirectory().blocker("a".repeat(200)));
-        assertBlocked("invalid hook name", "a".repeat(201));
+        assertBlocked("Invalid hook name", "a".repeat(201));
     }
 
     @Test
     void blocker_missingFile_namesThePath() {
-        assertBlocked(scripts.directory().resolve("upgrade") + " does not exist", "upgrade");
+        assertBlocked("Hook not found: " + scripts.directory().resolve("upgrade"), "upgrade");
 
         Path missing = directory.resolve("missing");
         String blocker =
                 new HookDirectory(missing, Set.of(0)).blocker("upgrade").orElse("none");
-        assertTrue(blocker.contains(missing + " does not exist"), blocker);
+        assertTrue(blocker.contains("Hook not found: " + missing.resolve("upgrade")), blocker);
     }
 
     @Test

@@ -248,15 +248,15 @@ class SystemdHooksTest {
         systemd.setProperties(Map.of("LoadState", "masked"));
         assertBlocked("(masked)");
         systemd.setProperties(Map.of("LoadState", "not-found"));
-        assertBlocked("template unit etcd-agent-hook@.service not found");
+        assertBlocked("Template unit etcd-agent-hook@.service not found");
         assertThrows(UnitException.class, () -> hooks().start(HOOK));
         assertEquals(List.of(), systemd.mutatingCalls());
         systemd.failCommand("show", "Failed to connect to bus: No such file");
-        assertBlocked("cannot determine whether");
+        assertBlocked("Cannot determine whether");
 
         int callCount = systemd.calls().size();
         Files.delete(scripts.directory().resolve(HOOK));
-        assertBlocked("does not exist");
+        assertBlocked("Hook not found");
         assertEquals(callCount, systemd.calls().size(), "the file is checked before systemd is queried");
     }
 

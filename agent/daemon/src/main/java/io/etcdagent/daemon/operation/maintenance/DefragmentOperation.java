@@ -59,7 +59,7 @@ final class DefragmentOperation extends Operation {
             stop.awaitGates();
             stop.transferLeadership();
             stop.writeRecord();
-            run.enterPhase(Phase.DEFRAGMENT, "defragmenting the database file");
+            run.enterPhase(Phase.DEFRAGMENT, "reading the database size and rechecking the gates");
             MemberStatus initialStatus = readStatus();
             stop.recheckAndCommit();
             return verify(
@@ -109,7 +109,7 @@ final class DefragmentOperation extends Operation {
 
     /** Verifies the member even if the call failed. The start gates fail for as long as it is still defragmenting. */
     private OperationResult verify(MemberStatus initialStatus, Optional<String> error) throws InterruptedException {
-        run.advance(Phase.VERIFY, "waiting for the start gates");
+        run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates =
                 lifecycle.newStart(run).awaitHealthy(run.time().after(lifecycle.verifyTimeout()));
         if (!failedGates.isEmpty()) {

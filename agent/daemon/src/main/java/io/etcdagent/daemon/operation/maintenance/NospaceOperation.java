@@ -249,8 +249,8 @@ final class NospaceOperation extends Operation {
                 + latestRevision
                 + "). Current values are kept. Older revisions are deleted permanently,"
                 + " so reads and watches that need them will fail");
-        run.reportProgress("plan: defragment " + order + ". Each member is unresponsive in the meantime."
-                + " If the first file does not shrink well below the quota, the others are skipped");
+        run.reportProgress("plan: defragment " + order + ". Each member is unresponsive while it is being defragmented."
+                + " If the first member's database does not shrink well below the quota, the others are skipped");
         // Only a warning here: compaction reduces the required space, so the gate is evaluated after it.
         Gate.failed(members.stream()
                         .map(member -> checkDiskSpace(member, cluster))
@@ -322,7 +322,7 @@ final class NospaceOperation extends Operation {
 
     /** Defragments the voters one at a time, and returns the number of defragmented members. */
     private int defragmentAll() throws OperationAbortedException, InterruptedException {
-        enterPhaseAfterCompaction(Phase.DEFRAGMENT, "defragmenting the members one at a time");
+        enterPhaseAfterCompaction(Phase.DEFRAGMENT, "processing the members one at a time");
         Set<MemberId> visited = new HashSet<>();
         int defragmentedCount = 0;
         while (true) {

@@ -77,12 +77,7 @@ public class MemberData {
             boolean sharedStorage = directory.get().isOnSameDevice(stateDirectory) || snapshotFree == dataFree;
             // Add 25% because the database keeps growing during the recovery.
             long requiredBytes = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (sharedStorage ? maxDbSize : 0);
-            return new DataState.Movable(
-                    plan.isEmpty() ? "no data" : plan,
-                    dataFree,
-                    requiredBytes,
-                    snapshotFree,
-                    maxDbSize + (MARGIN_BYTES >> 4));
+            return new DataState.Movable(plan, dataFree, requiredBytes, snapshotFree, maxDbSize + (MARGIN_BYTES >> 4));
         } catch (IOException e) {
             return new DataState.Immovable(
                     "cannot determine the free disk space: " + e, "To check the disks, run: df -h");

@@ -403,7 +403,7 @@ final class MemberReplacement {
     }
 
     private OperationResult verify() throws RetryLaterException, InterruptedException {
-        run.advance(Phase.VERIFY, "waiting for the start gates");
+        run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates = lifecycle.newStart(run).startAndAwaitHealthy(newDeadline());
         if (!failedGates.isEmpty()) {
             return unfinishedResult(run.node().label() + " has joined the cluster but is not healthy.")

@@ -293,7 +293,7 @@ final class RebuildOperation extends Operation {
         run.timerRenewal().ensureStarted();
         Deadline deadline = run.time().after(lifecycle.verifyTimeout());
         switchToNewCluster(deadline);
-        run.advance(Phase.VERIFY, "waiting for the start gates");
+        run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates = lifecycle.newStart(run).startAndAwaitHealthy(deadline);
         if (!failedGates.isEmpty()) {
             return unfinishedResult(run.node().label() + " has formed a new cluster but is not healthy yet.")
@@ -329,9 +329,9 @@ final class RebuildOperation extends Operation {
                     OperationState.SUCCEEDED,
                     Notice.of(summary + ".")
                             .withDetails(details)
-                            .withDetail("Keep the lost hosts powered off or their etcd disabled:"
+                            .withDetail("Keep the lost hosts powered off, or disable etcd on them:"
                                     + " together they could revive the old cluster.")
-                            .withNext("Stop etcd on all other hosts, then run on one host at a time", joinCommand));
+                            .withNext("Once etcd is down on all other hosts, rejoin one host at a time", joinCommand));
         }
         return OperationResult.of(
                 OperationState.FAILED,

@@ -179,9 +179,9 @@ public final class RestoredData {
                     members.stream().map(StoredMember::name).distinct().toList();
             long index = info.consistentIndex().orElse(0);
             return new DataSource(
-                    file + ": revision " + info.revision() + ", from members " + names + ", index " + index
-                            + ", last modified at "
-                            + Files.getLastModifiedTime(file).toInstant().truncatedTo(ChronoUnit.SECONDS),
+                    file + " (revision " + info.revision() + ", Raft index " + index + ", modified "
+                            + Files.getLastModifiedTime(file).toInstant().truncatedTo(ChronoUnit.SECONDS)
+                            + "; members: " + String.join(", ", names) + ")",
                     info.revision(),
                     index,
                     members.stream().map(StoredMember::id).collect(Collectors.toSet()),

@@ -64,7 +64,7 @@ class MemberDataTest {
 
     @Test
     void check_describesPlannedMove() throws IOException {
-        assertEquals("no data", assertMovable(memberData().check(DEAD_ID, 0)).description());
+        assertEquals("", assertMovable(memberData().check(DEAD_ID, 0)).description());
         createMemberFiles();
 
         assertEquals(
