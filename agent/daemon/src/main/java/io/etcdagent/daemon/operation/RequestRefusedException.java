@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem.ConflictView;
@@ -42,6 +43,11 @@ public final class RequestRefusedException extends Exception {
 
     public RequestRefusedException(Reason reason, String summary) {
         this(reason, Notice.of(summary));
+    }
+
+    public RequestRefusedException(Reason reason, CoordinationException cause) {
+        this(reason, cause.getMessage());
+        initCause(cause);
     }
 
     public RequestRefusedException(Reason reason, Notice notice) {

@@ -118,7 +118,7 @@ public final class RolloutPlanner {
                             Notice.of("Another rollout was started concurrently.")
                                     .withNext(Rollout.SHOW_ROLLOUT)));
         } catch (CoordinationException e) {
-            throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
+            throw new RequestRefusedException(Reason.NOT_READY, e);
         }
     }
 

@@ -155,7 +155,7 @@ public final class Rollouts implements AutoCloseable {
                 id = Optional.of(rollout.id());
             }
         } catch (CoordinationException e) {
-            throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
+            throw new RequestRefusedException(Reason.NOT_READY, e);
         }
         throw new RequestRefusedException(Reason.CONFLICT, "The rollout is being modified concurrently. Try again.");
     }
@@ -166,7 +166,7 @@ public final class Rollouts implements AutoCloseable {
         try {
             id = read().filter(Rollouts::isActive).map(RolloutView::id);
         } catch (CoordinationException e) {
-            throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
+            throw new RequestRefusedException(Reason.NOT_READY, e);
         }
         if (id.isPresent()) {
             change(id, Optional.empty(), RolloutState.ABORTED, requestedBy, reason);
