@@ -67,7 +67,7 @@ final class DiagnoseCommand implements Subcommand {
         if (evidence != null) {
             lines.add("  Log:      " + evidence);
         }
-        finding.reasons().forEach(reason -> lines.add("  Evidence: " + reason));
+        addLabeled("  Details:  ", finding.reasons(), lines);
         lines.add("  Caution:  " + finding.avoid());
         lines.add("  Recovery: "
                 + switch (finding.recovery()) {
@@ -75,6 +75,13 @@ final class DiagnoseCommand implements Subcommand {
                     case NOT_RECOMMENDED -> "Replacing the member does not fix this.";
                     case OPERATOR_DECISION -> "Replacing the member may fix this, depending on the cause.";
                 });
-        finding.nextSteps().forEach(step -> lines.add("  Next:     " + step));
+        addLabeled("  Next:     ", finding.nextSteps(), lines);
+    }
+
+    /** Adds the label before the first value, and aligns the remaining values below that value. */
+    private static void addLabeled(String label, List<String> values, List<String> lines) {
+        for (int i = 0; i < values.size(); i++) {
+            lines.add((i == 0 ? label : " ".repeat(label.length())) + values.get(i));
+        }
     }
 }

@@ -226,7 +226,14 @@ final class HealthCommands {
         String subject =
                 "Member " + formatMember(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
         List<String> lines = formatVerdict(subject, node.verdict(), node.reasons(), printedReasons);
-        lines.add(formatUnit(node.unit()));
+        UnitView unit = node.unit();
+        String unitState = unit.name() + " is " + unit.activeState();
+        if (node.reasons().stream().noneMatch(reason -> reason.startsWith(unitState))) {
+            lines.add(formatUnit(unit));
+        } else if (unit.since() != null) {
+            // A reason already gives the state.
+            lines.add("Unit " + unit.name() + " last changed state at " + unit.since() + formatPid(unit));
+        }
         ExternalChange externalChange = node.externalChange();
         if (externalChange != null) {
             lines.add(
@@ -257,11 +264,18 @@ final class HealthCommands {
     }
 
     private static String formatUnit(UnitView unit) {
+        String result = unit.result();
         return "Unit " + unit.name() + " is " + unit.activeState()
-                + (unit.subState().isEmpty() ? "" : " (" + unit.subState() + ')')
+                + (unit.subState().isEmpty() || unit.subState().equals(unit.activeState())
+                        ? ""
+                        : " (" + unit.subState() + ')')
+                + (result.isEmpty() || result.equals("success") ? "" : " (Result: " + result + ')')
                 + prefixed(" since ", unit.since())
-                + (unit.mainPid() == 0 ? "" : ", pid " + unit.mainPid())
-                + (unit.result().equals("success") ? "" : prefixed(", result ", unit.result()));
+                + formatPid(unit);
+    }
+
+    private static String formatPid(UnitView unit) {
+        return unit.mainPid() == 0 ? "" : ", pid " + unit.mainPid();
     }
 
     private static List<String> formatNextSteps(
@@ -433,12 +447,18 @@ final class HealthCommands {
                 case UNREACHABLE, UNSTARTED -> {
                     String error = member.error();
                     lines.add("failed to check the health of " + subject + " on " + endpoint + ": "
-                            + (error == null ? "no response" : error));
+                            + (error == null ? "no response" : stripMemberAndUrl(error, member, endpoint)));
                     lines.add(subject + " is unreachable: [" + endpoint + "] are all unreachable");
                 }
             }
         }
         lines.add("cluster is " + overallVerdict(report).wireName());
         return lines;
+    }
+
+    /** Reduces an error to its cause, because the classic format already names the member and the URL. */
+    private static String stripMemberAndUrl(String error, MemberHealth member, String endpoint) {
+        return error.replace(formatMember(member.name(), member.id()) + " is unreachable: ", "")
+                .replace(" (" + endpoint + ')', "");
     }
 }

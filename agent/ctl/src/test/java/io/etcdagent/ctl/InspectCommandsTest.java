@@ -114,7 +114,7 @@ final class InspectCommandsTest extends CtlFixture {
 
         assertEquals(new CtlResult(5, """
                 Member etcd-1 (1f) on host1 is unavailable: etcd exited with status 1
-                Unit etcd.service is failed (failed), result exit-code
+                Unit etcd.service is failed (Result: exit-code)
                 Cluster cdf8 is healthy
 
                 No member list is available.

@@ -65,12 +65,7 @@ public final class ClusterServices {
         startedAt = time.now().truncatedTo(ChronoUnit.SECONDS);
 
         unitHistory = new UnitHistory(
-                state.directory(),
-                host.identity(),
-                state.memberCache(),
-                host.bootIdSource(),
-                state.operationStore()::lastOperation,
-                time);
+                state.directory(), host.identity(), host.bootIdSource(), state.operationStore()::lastOperation, time);
         probe = new ClusterProbe(
                 host.connections(),
                 config.endpoint(),

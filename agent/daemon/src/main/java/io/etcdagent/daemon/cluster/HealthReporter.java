@@ -132,8 +132,7 @@ public final class HealthReporter {
                     + " --if-version-older-than VERSION");
         }
         if (view.isListStale()) {
-            reasons.add("The member list was last confirmed by a quorum "
-                    + view.listAge().toSeconds() + " s ago.");
+            reasons.add(describeListAge(view));
         }
         additional.cluster().ifPresent(reasons::add);
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
@@ -157,11 +156,19 @@ public final class HealthReporter {
         return reasons;
     }
 
+    private static String describeListAge(ClusterView view) {
+        return "The member list was last confirmed by a quorum "
+                + view.listAge().toSeconds() + " s ago.";
+    }
+
     private static void addLeaderReasons(ClusterView view, Map<Member, MemberStatus> statuses, List<String> reasons) {
         Map<MemberId, String> membersByLeader = groupMembersBy(statuses, MemberStatus::leader);
         String leaderless = membersByLeader.remove(MemberId.NONE);
         if (leaderless != null) {
-            reasons.add("No leader is reported by " + leaderless + ".");
+            long count = statuses.values().stream()
+                    .filter(status -> status.leader().equals(MemberId.NONE))
+                    .count();
+            reasons.add(leaderless + (count == 1 ? " has" : " have") + " no leader.");
         }
         if (membersByLeader.size() > 1) {
             reasons.add("Members disagree about the leader: "
@@ -178,8 +185,13 @@ public final class HealthReporter {
             reasons.add("Cannot read the alarms: " + failure + ".");
             // A member's status includes its alarms as errors, even without a quorum.
             statuses.forEach((member, status) -> {
-                if (!status.errors().isEmpty()) {
-                    reasons.add(member.label() + " reports errors: " + String.join("; ", status.errors()));
+                // A missing leader is reported separately.
+                List<String> errors = status.errors().stream()
+                        .filter(error -> !error.equals("etcdserver: no leader")
+                                || !status.leader().equals(MemberId.NONE))
+                        .toList();
+                if (!errors.isEmpty()) {
+                    reasons.add(member.label() + " reports errors: " + String.join("; ", errors));
                 }
             });
         });
@@ -251,7 +263,7 @@ public final class HealthReporter {
         reasons.addAll(localProblems);
         reasons.addAll(additional.node());
         if (view.isListStale()) {
-            reasons.add("The member list is " + view.listAge().toSeconds() + " s old.");
+            reasons.add(describeListAge(view));
         }
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         return new NodeHealth(
@@ -279,8 +291,8 @@ public final class HealthReporter {
         String restarts =
                 unit.describeRestarts().map(description -> "; " + description).orElse("");
 
-        return Optional.of(node.unitName() + " is " + unit.describe() + ", result " + unit.result() + restarts
-                + ". See: " + node.manualCommands().log());
+        return Optional.of(node.unitName() + " is " + unit.describe() + restarts + ". See: "
+                + node.manualCommands().log());
     }
 
     private List<String> localMemberProblems(ClusterView view) {

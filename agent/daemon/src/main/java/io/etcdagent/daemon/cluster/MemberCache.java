@@ -121,14 +121,6 @@ public final class MemberCache {
         return Optional.ofNullable(localId);
     }
 
-    /** Returns the local member's name and ID, or "the local member" if they are unknown. */
-    String localLabel() {
-        return localId()
-                .flatMap(id -> list().flatMap(memberList -> memberList.find(id)))
-                .map(Member::label)
-                .orElse("the local member");
-    }
-
     /** Returns the ID of the cluster that this agent belongs to, if one is cached. */
     Optional<ClusterId> clusterId() {
         return list().map(MemberList::clusterId);

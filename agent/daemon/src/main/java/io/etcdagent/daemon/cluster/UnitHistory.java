@@ -147,7 +147,6 @@ public final class UnitHistory {
 
     private final StateFile<PersistedHistory> file;
     private final NodeIdentity identity;
-    private final Supplier<String> memberLabel;
     private final BootIdSource bootIdSource;
     private final Supplier<Optional<LastOperation>> lastOperationSource;
     private final Time time;
@@ -158,19 +157,16 @@ public final class UnitHistory {
     /**
      * Loads the history from the state directory. An unreadable file is moved aside and treated as missing.
      *
-     * @param cache provides the local member's name for messages
      * @param lastOperationSource supplies the agent's last operation, or empty if there is none or it is unknown
      */
     public UnitHistory(
             Path stateDirectory,
             NodeIdentity identity,
-            MemberCache cache,
             BootIdSource bootIdSource,
             Supplier<Optional<LastOperation>> lastOperationSource,
             Time time) {
         this.file = new StateFile<>(stateDirectory.resolve("invocations.json"), PersistedHistory.class);
         this.identity = identity;
-        this.memberLabel = cache::localLabel;
         this.bootIdSource = bootIdSource;
         this.lastOperationSource = lastOperationSource;
         this.time = time;
@@ -249,7 +245,7 @@ public final class UnitHistory {
     }
 
     private ExternalChange report(ExternalChangeKind kind) {
-        String subject = identity.unitName() + " of " + memberLabel.get() + " on " + identity.host();
+        String subject = identity.unitName() + " on " + identity.host();
         String message = switch (kind) {
             case REBOOTED -> subject + " was stopped by a host reboot";
             case RESTARTED ->

@@ -386,7 +386,7 @@ record Evidence(
         }
         String restarts =
                 state.describeRestarts().map(description -> "; " + description).orElse("");
-        return node.unitName() + " is " + state.describe() + ", result " + state.result() + restarts + ".";
+        return node.unitName() + " is " + state.describe() + restarts + ".";
     }
 
     private ConditionResult evaluateUnit(Predicate<UnitState> predicate) {
@@ -423,8 +423,7 @@ record Evidence(
     ConditionResult stoppedForMaintenance() {
         return lastOperation
                 .filter(LastOperation::isKeepingMemberDown)
-                .map(operation -> ConditionResult.met(
-                        "Operation " + operation.operationId() + " stopped the member for maintenance."))
+                .map(operation -> ConditionResult.met("The operation ID is " + operation.operationId() + "."))
                 .orElseGet(() -> ConditionResult.unmet("This agent did not stop the member for maintenance."));
     }
 

@@ -152,7 +152,8 @@ public final class RecoverGates {
             return fail(
                     "A quorum was last confirmed " + cluster.listAge().toSeconds()
                             + " s ago. Without a quorum, no member can be removed or added.",
-                    new NextStep("To decide whether to wait or to rebuild", "etcd-agentctl diagnose"));
+                    "Use the diagnosis to decide whether to wait or to rebuild.",
+                    SHOW_STEPS);
         }
         return StopGates.checkMemberList(cluster, context.manualCommands().unit())
                 .map(failure -> failure.withAdvice(SHOW_STEPS))
@@ -328,21 +329,21 @@ public final class RecoverGates {
     /** Passes if the diagnosis recommends a recovery. This gate is soft because the diagnosis can be incomplete. */
     private static GateResult dataUnusable(FailureCause cause) {
         if (cause instanceof FailureCause.Recoverable recoverable) {
-            return pass("Diagnosis " + recoverable.id() + ": " + recoverable.description());
+            return pass("Diagnosis (" + recoverable.id() + "): " + recoverable.description());
         }
         if (cause instanceof FailureCause.OperatorDecision decision) {
             return fail(
-                    "Diagnosis " + decision.id() + ": " + decision.description(),
+                    "Diagnosis (" + decision.id() + "): " + decision.description(),
                     decision.nextSteps().toArray(NextStep[]::new));
         }
         if (cause instanceof FailureCause.NotRecoverable notRecoverable) {
             return fail(
-                    "Diagnosis " + notRecoverable.id() + ": " + notRecoverable.description()
+                    "Diagnosis (" + notRecoverable.id() + "): " + notRecoverable.description()
                             + " Replacing the member would not fix that.",
                     SHOW_STEPS);
         }
         return fail(
-                        "Cannot determine why this member is down. " + ((FailureCause.Unknown) cause).description(),
+                        ((FailureCause.Unknown) cause).description(),
                         "Use --override data-unusable only if you know that its data is lost.",
                         DIAGNOSE)
                 .withRetry(RetryOption.override(GateId.DATA_UNUSABLE));

@@ -144,10 +144,7 @@ public final class StartGates {
         String state = "The etcd unit is " + unit.describe();
         return unit.isActive()
                 ? pass(state + restarts)
-                : fail(
-                        state + ", result " + unit.result() + ", exit status " + unit.exitStatus() + restarts,
-                        showUnitStatus(),
-                        showLog());
+                : fail(state + ", exit status " + unit.exitStatus() + restarts, showUnitStatus(), showLog());
     }
 
     /** A new invocation ID proves that etcd was restarted. */

@@ -223,8 +223,8 @@ public final class StopGates {
         }
         if (cluster.isListStale()) {
             return Optional.of(fail(
-                    "The cluster has no quorum (last confirmed "
-                            + cluster.listAge().toSeconds() + " s ago).",
+                    "The cluster has no quorum; it last had one "
+                            + cluster.listAge().toSeconds() + " s ago.",
                     CHECK_HEALTH,
                     DIAGNOSE));
         }
@@ -347,6 +347,10 @@ public final class StopGates {
                     .withCause(unreachableCause);
         }
         MemberId leaderId = leaders.values().iterator().next();
+        if (leaders.values().stream().allMatch(MemberId::isNone)) {
+            String members = join(leaders.keySet(), Member::label);
+            return fail(members + (leaders.size() == 1 ? " has" : " have") + " no leader.", AWAIT_ELECTION);
+        }
         if (leaderId.isNone() || !Set.of(leaderId).containsAll(leaders.values())) {
             String reports = join(
                     leaders.entrySet(),

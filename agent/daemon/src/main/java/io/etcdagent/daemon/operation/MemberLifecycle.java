@@ -170,7 +170,7 @@ public final class MemberLifecycle {
             return List.of();
         }
         FindingView finding = findings.get(0);
-        String diagnosis = "Diagnosis " + finding.id() + ": " + finding.diagnosis();
+        String diagnosis = "Diagnosis (" + finding.id() + "): " + finding.diagnosis();
         return finding.evidence() == null
                 ? List.of(diagnosis)
                 : List.of(diagnosis, "etcd logged: " + finding.evidence());

@@ -319,7 +319,7 @@ final class EtcdValidator {
                 .orElse("the unit or its environment file: systemctl cat " + nextStart.unit());
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
-                "etcd rejects its settings: " + excerpt + (excerpt.endsWith(".") ? "" : "."),
+                "etcd's configuration is invalid: " + excerpt + (excerpt.endsWith(".") ? "" : "."),
                 "Correct them in " + location));
     }
 

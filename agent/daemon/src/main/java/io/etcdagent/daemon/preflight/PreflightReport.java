@@ -38,7 +38,7 @@ public record PreflightReport(List<PreflightFinding> findings) {
     /** Returns the messages of the given blockers or, if there are none, of all findings. */
     public String summary(List<PreflightFinding> blockers) {
         return findings.isEmpty()
-                ? "etcd accepts its settings, and its version, certificates and data are valid."
+                ? "etcd's configuration, version, certificates and data are valid."
                 : (blockers.isEmpty() ? findings : blockers)
                         .stream().map(PreflightFinding::message).collect(Collectors.joining(" "));
     }

@@ -39,7 +39,12 @@ public record UnitState(
 
     /** Formats the state like {@code systemctl status}, for example {@code active (running)}. */
     public String describe() {
-        return activeState.wireName() + " (" + subState + ")";
+        String state = activeState.wireName();
+        // During an automatic restart, describeRestarts() reports the result.
+        boolean showResult = !result.isEmpty() && !result.equals("success") && !isAutoRestarting();
+        return state
+                + (subState.equals(state) ? "" : " (" + subState + ")")
+                + (showResult ? " (Result: " + result + ")" : "");
     }
 
     public boolean isActive() {

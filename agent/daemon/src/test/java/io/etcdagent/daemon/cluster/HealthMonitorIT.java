@@ -281,13 +281,7 @@ class HealthMonitorIT {
         return new HealthMonitor(
                 observer.probe(),
                 unit,
-                new UnitHistory(
-                        stateDirectory,
-                        identity,
-                        new MemberCache(stateDirectory, new SystemTime()),
-                        BootId::read,
-                        Optional::empty,
-                        new SystemTime()),
+                new UnitHistory(stateDirectory, identity, BootId::read, Optional::empty, new SystemTime()),
                 new HealthReporter(identity, Duration.ofSeconds(30)),
                 interval,
                 new SystemTime());

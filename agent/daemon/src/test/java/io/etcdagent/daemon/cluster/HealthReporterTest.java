@@ -104,7 +104,7 @@ class HealthReporterTest {
                 degraded(
                         threeMembers().reportsMemberId(3, id(1)),
                         M3 + " is unreachable: member 8000000000000001 responds at its URL."),
-                degraded(twoLeaders, "No leader is reported by " + M2 + "."),
+                degraded(twoLeaders, M2 + " has no leader."),
                 degraded(
                         twoLeaders,
                         "Members disagree about the leader: " + M1 + " according to " + M1 + "; " + M3
@@ -212,7 +212,7 @@ class HealthReporterTest {
                 new UnitState(ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, "exit-code", 1, 0);
         assertNode(
                 DEGRADED,
-                "etcd.service is failed (failed), result exit-code. See: journalctl -u etcd.service -n 50",
+                "etcd.service is failed (Result: exit-code). See: journalctl -u etcd.service -n 50",
                 threeMembers().unit(Optional.of(failed)));
         assertNode(
                 DEGRADED,

@@ -57,7 +57,7 @@ class UnitHistoryTest {
         assertEquals(ExternalChangeKind.RESTARTED, change.kind());
         assertEquals("2026-11-23T12:00:00Z", change.detectedAt());
         assertEquals(
-                "etcd.service of the local member on host1 was restarted outside the agent (manually, by a package, or after"
+                "etcd.service on host1 was restarted outside the agent (manually, by a package, or after"
                         + " etcd exited). See: etcd-agentctl status; journalctl -u etcd.service -n 50",
                 change.message());
         assertEquals(Optional.of(change), history.externalChange());
@@ -171,7 +171,6 @@ class UnitHistoryTest {
         return new UnitHistory(
                 directory,
                 new NodeIdentity("host1", "test", "etcd.service", "systemd", ManualCommands.systemd("etcd.service")),
-                new MemberCache(directory, time),
                 () -> bootId,
                 () -> lastOperation,
                 time);

@@ -275,12 +275,12 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().cause(DISK_FULL),
                 GateId.DATA_UNUSABLE,
-                "Diagnosis no-space: The disk is full. Replacing the member would not fix that.",
+                "Diagnosis (no-space): The disk is full. Replacing the member would not fix that.",
                 "etcd-agentctl diagnose");
         assertMessages(
                 localDown().cause(UNKNOWN_CAUSE),
                 GateId.DATA_UNUSABLE,
-                "Cannot determine why this member is down. The log shows no error.",
+                "The log shows no error.",
                 "--override data-unusable");
     }
 

@@ -307,7 +307,7 @@ class StopGatesTest extends AbstractGatesTest {
         assertMessages(
                 threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),
                 GateId.ONE_LEADER,
-                "do not agree on a leader: m2 (8000000000000002) reports none, m3 (8000000000000003) reports none.");
+                "m2 (8000000000000002), m3 (8000000000000003) have no leader.");
         assertMessages(ClusterFixture.of(2).allowOutage(), GateId.QUORUM_WITHOUT_ME, "The operator accepted an outage");
         assertMessages(
                 ClusterFixture.of(2),

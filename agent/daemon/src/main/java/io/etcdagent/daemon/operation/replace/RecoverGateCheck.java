@@ -143,9 +143,14 @@ final class RecoverGateCheck implements OperationGates {
             return rebuildDetector.failureCause(observation.cluster());
         }
         DiagnosisReport report = localEtcd.diagnose(observation);
-        return report.findings().isEmpty()
-                ? new FailureCause.Unknown(report.summary() + " etcd's log shows no known error.")
-                : toFailureCause(report.findings().get(0));
+        if (!report.findings().isEmpty()) {
+            return toFailureCause(report.findings().get(0));
+        }
+        return new FailureCause.Unknown(
+                report.healthy()
+                        ? "The member is healthy, and there is no sign that its data is unusable."
+                        : "Cannot determine why this member is down. " + report.summary()
+                                + " etcd's log shows no known error.");
     }
 
     private static FailureCause toFailureCause(FindingView finding) {
