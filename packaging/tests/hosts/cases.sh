@@ -59,8 +59,8 @@ expect_output() {
     print_result "$description" "$result"
 }
 
-# expect_no_output DESCRIPTION PATTERN COMMAND…: runs the command once and expects that its output does not match.
-expect_no_output() {
+# expect_no_match DESCRIPTION PATTERN COMMAND…: runs the command once and expects that its output does not match.
+expect_no_match() {
     local description=$1 result=ok
     if output_matches "$2" "${@:3}"; then result="FAILED: $(grep -E -- "$2" <<<"$output" | head -n 3)"; fi
     print_result "$description" "$result"
@@ -78,7 +78,7 @@ print_result() {
 
 expect_diagnosis() { expect_output "diagnose: $1" "$2" etcd-agentctl diagnose; }
 expect_config_output() { expect_output "--check-config: $1" "$2" etcd-agent --check-config; }
-expect_no_config_output() { expect_no_output "--check-config: $1" "$2" etcd-agent --check-config; }
+expect_no_config_match() { expect_no_match "--check-config: $1" "$2" etcd-agent --check-config; }
 expect_health() { expect_output "health: $1" "$2" etcd-agentctl health; }
 expect_healthy() { expect_health "the member is healthy" "Member .* is healthy"; }
 
@@ -108,7 +108,7 @@ case_config_overrides_flags() {
     boot_host
     expect_healthy
     expect_config_output "the flag and the misspelled key are ignored" 'ignores --quota-backend-bytes.*unrecognized settings: max-wal[.]'
-    expect_no_config_output "a float value is accepted" PROBLEM
+    expect_no_config_match "a float value is accepted" PROBLEM
     expect_output "health: uses the quota from the config file" '8[.]0 GiB' etcd-agentctl health --detail
 }
 
@@ -124,7 +124,7 @@ cert-file: /etc/ssl/etcd/ssl/member-host1.pem
 key-file: /etc/ssl/etcd/ssl/member-host1-key.pem
 END
     boot_host
-    expect_no_config_output "no etcd certificate is reported" 'etcd: certificate'
+    expect_no_config_match "no etcd certificate is reported" 'etcd: certificate'
     expect_diagnosis "names the section for TLS settings" 'client-transport-security'
 }
 
@@ -170,7 +170,7 @@ case_run_binary_replaced() {
     boot_host
     expect_healthy
     on_host host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
-    expect_health "reports the replaced etcd binary" 'program-replaced +/usr/bin/etcd.*rolling-restart'
+    expect_health "reports the replaced etcd binary" 'binary-replaced +/usr/bin/etcd.*rolling-restart'
 }
 
 # etcd-io/etcd#12887
@@ -243,7 +243,7 @@ END
     expect_healthy
     on_host host1 systemctl stop etcd
     expect_diagnosis "reports that etcd is stopped" 'stopped'
-    expect_no_output "diagnose: ignores the failure of a previous invocation" 'rolled-back|tocommit' etcd-agentctl diagnose
+    expect_no_match "diagnose: ignores the failure of a previous invocation" 'rolled-back|tocommit' etcd-agentctl diagnose
 }
 
 # supergiant/control, openshift-ansible, cloudboss/keights. A docker stub runs etcd outside the unit's main process.
@@ -263,7 +263,7 @@ END
     boot_host
     expect_healthy
     expect_config_output "reports the docker wrapper" 'docker'
-    expect_no_config_output "does not assume the default name" 'etcd: name +default'
+    expect_no_config_match "does not assume the default name" 'etcd: name +default'
     expect_output "recover refuses: the data directory is unknown" 'FAIL data-directory' etcd-agentctl recover --dry-run
 }
 
@@ -275,7 +275,7 @@ case_unit_gateway() {
     expect_config_output "this host has no member" 'gateway, not a member'
     expect_output "restart refuses" 'refused|not a member|Cannot reach the agent' sh -c 'before=$(systemctl show -P MainPID etcd)
         etcd-agentctl restart --reason case; [ "$(systemctl show -P MainPID etcd)" = "$before" ] || echo RESTARTED'
-    expect_no_output "restart leaves the unit running" RESTARTED echo "$output"
+    expect_no_match "restart leaves the unit running" RESTARTED echo "$output"
 }
 
 # kubernetes-sigs/kubespray#3016, getamis/vishwakarma
@@ -290,10 +290,10 @@ END
     boot_host
     expect_healthy
     expect_config_output "reads name and address from the running process" "http://$address:2379.*etcd: name +epsilon"
-    expect_no_config_output "does not report etcd's defaults" 'etcd: name +default|advertises only'
+    expect_no_config_match "does not report etcd's defaults" 'etcd: name +default|advertises only'
     on_host host1 systemctl stop etcd
     expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +unknown +/opt/etcd may set it'
-    expect_no_config_output "does not assume the default name" 'etcd: name +default'
+    expect_no_config_match "does not assume the default name" 'etcd: name +default'
 }
 
 # --- Main -------------------------------------------------------------------------------------------

@@ -370,7 +370,7 @@ tests:
   - name: 'EtcdCheckWarning: check with a dedicated alert, or unknown state'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="quota-use",state="warning"}'
+      - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="quota-usage",state="warning"}'
         values: '1x300'
       - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="unknown"}'
         values: '1x300'

@@ -983,7 +983,7 @@ components:
         id:
           type: string
           description: A stable identifier. New checks may be added.
-          examples: [disk-free, quota-use, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, program-replaced, next-start, backup-age, other-cluster]
+          examples: [disk-free, quota-usage, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, binary-replaced, next-start, backup-age, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         message: { type: string, description: A human-readable result. }
         value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }
@@ -1128,10 +1128,10 @@ components:
       type: string
       enum:
         [unit-known, cluster-reachable, all-members-started, others-healthy, quorum-without-me, no-alarm,
-         no-learner-joining, one-leader, caught-up, no-other-disruption, lock-held, same-member, peer-tls, disk-space,
+         no-learner-joining, one-leader, caught-up, no-other-disruption, lock-available, same-member, peer-tls, disk-space,
          next-start, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
          settled, member-identified, member-dead, join-settings, data-directory, data-unusable, no-quorum, members-lost,
-         data-source, intact-data, wal-applied, latest-data, confirmed, no-space-alarm, no-other-alarm,
+         data-source, intact-data, wal-applied, latest-data, confirmed, nospace-active, no-other-alarm,
          all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, no-other-rollout]
 
     RetryOption:

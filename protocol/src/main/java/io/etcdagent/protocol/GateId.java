@@ -22,7 +22,7 @@ public enum GateId implements WireEnum {
     ONE_LEADER,
     CAUGHT_UP,
     NO_OTHER_DISRUPTION,
-    LOCK_HELD,
+    LOCK_AVAILABLE,
     SAME_MEMBER,
     PEER_TLS,
     DISK_SPACE,
@@ -54,7 +54,7 @@ public enum GateId implements WireEnum {
     CONFIRMED,
 
     // Before the NOSPACE alarm is cleared
-    NO_SPACE_ALARM,
+    NOSPACE_ACTIVE,
     NO_OTHER_ALARM,
     ALL_MEMBERS_HEALTHY,
     LOCK_FREE,

@@ -3,8 +3,6 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * A result or a refusal, structured so that the client can format it. Failed gates are sent alongside a notice as
@@ -58,11 +56,14 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
 
     /** Returns the whole notice as one line, for logs and plain-text clients. */
     public String text() {
-        String sentences = Stream.concat(Stream.of(summary), details.stream()).collect(Collectors.joining(" "));
-        // No period follows a command, so that it can be copied.
-        return next.isEmpty()
-                ? sentences
-                : sentences + " " + next.stream().map(NextStep::text).collect(Collectors.joining("; "));
+        List<String> parts = new ArrayList<>(details);
+        next.forEach(step -> parts.add(step.text()));
+        StringBuilder text = new StringBuilder(summary);
+        for (String part : parts) {
+            // A part that ends with a command or a path has no period, so that it can be copied.
+            text.append(text.toString().endsWith(".") ? " " : "; ").append(part);
+        }
+        return text.toString();
     }
 
     private static <T> List<T> append(List<T> list, T element) {

@@ -20,4 +20,11 @@ class NoticeTest {
     void withDetail_addsPeriodExceptAfterCommandOrPath(String detail, String expected) {
         assertEquals(List.of(expected), Notice.of("Failed.").withDetail(detail).details());
     }
+
+    @Test
+    void text_separatesPartsWithoutPeriod() {
+        Notice notice = Notice.of("Failed.").withDetail("Old data: /data/old").withNext("To retry", "retry");
+
+        assertEquals("Failed. Old data: /data/old; To retry: retry", notice.text());
+    }
 }

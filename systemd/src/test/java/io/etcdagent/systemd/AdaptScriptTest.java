@@ -138,9 +138,9 @@ class AdaptScriptTest {
         assertTrue(read(AGENT_DROP_IN).contains("\nSupplementaryGroups=ssl-cert certs\n"), read(AGENT_DROP_IN));
     }
 
-    /** systemd reads the file as root, so etcd's user may change its content, but must not replace it. */
+    /** systemd reads the file as root, so etcd's user must not be able to replace it. */
     @Test
-    void adapt_joinFile_ownedByEtcdUserInRootDirectory() throws Exception {
+    void adapt_joinFile_ownedByEtcdUserInRootOwnedDirectory() throws Exception {
         simulateRunningSystemd();
 
         adapt();

@@ -17,7 +17,7 @@ import picocli.CommandLine.Option;
             "After a snapshot or a disk image is restored, the agents report lost writes, rolled-back members or a"
                     + " cluster ID mismatch, and refuse all restarts. Run this once on any restored member to"
                     + " continue with the restored data. The command compares the members' data, which may need a"
-                    + " longer --timeout, and aborts any active rollout. It is refused while two clusters are live."
+                    + " longer --timeout, and aborts any active rollout. Refused while both the old and the restored cluster are running."
         },
         footer = {"  etcd-agentctl accept-rollback --reason 'restored the nightly snapshot'"})
 final class AcceptRollbackCommand implements Subcommand {

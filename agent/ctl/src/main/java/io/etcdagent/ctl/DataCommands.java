@@ -89,8 +89,8 @@ final class DataCommands {
             name = "tables",
             description = {
                 "Show the size of each table (key prefix), largest first",
-                "Old revisions are not counted. In etcd-agentctl members, IN USE includes them, and DB SIZE also"
-                        + " includes unused space. To free both, run etcdctl compact, then etcd-agentctl defragment."
+                "Old revisions are not counted. The IN USE column of 'etcd-agentctl members' includes them, and DB SIZE also"
+                        + " includes free pages. To reclaim the space, run 'etcdctl compact', then 'etcd-agentctl defragment'."
             },
             footer = {"  etcd-agentctl tables", "  etcd-agentctl tables --depth 3 /registry/"})
     static final class TablesCommand implements Subcommand {

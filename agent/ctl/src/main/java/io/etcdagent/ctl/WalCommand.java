@@ -85,21 +85,21 @@ final class WalCommand {
         private static List<String> format(WalSummary wal) {
             List<String> lines = new ArrayList<>();
             lines.add("WAL in " + wal.directory() + (wal.running() ? ", in use by etcd" : ""));
-            lines.add("  member  "
+            lines.add("  Member:  "
                     + wal.memberId()
                             .flatMap(member -> wal.clusterId().map(cluster -> member + " of cluster " + cluster))
                             .orElse("unknown (no readable metadata record)"));
-            lines.add("  entries "
+            lines.add("  Entries: "
                     + wal.entries().map(WalSummaryCommand::formatRange).orElse("none"));
-            lines.add("  state   "
+            lines.add("  State:   "
                     + wal.hardState()
                             .map(state -> "term " + formatUnsigned(state.term()) + ", vote "
                                     + (state.vote().equals("0") ? "none" : state.vote()) + ", commit index "
                                     + formatUnsigned(state.commit()))
                             .orElse("none (no hard state record)"));
-            lines.add("  end     " + wal.end().segment() + " at offset "
+            lines.add("  End:     " + wal.end().segment() + " at offset "
                     + wal.end().offset());
-            lines.add("  start   "
+            lines.add("  Startup: "
                     + (wal.startable()
                             ? "etcd replays the WAL from "
                                     + wal.startSnapshot()

@@ -133,7 +133,7 @@ final class InspectCommandsTest extends CtlFixture {
                 null,
                 null,
                 List.of(
-                        check("quota-use", CheckState.CRITICAL, 80.0, "percent", "Defragment."),
+                        check("quota-usage", CheckState.CRITICAL, 80.0, "percent", "Defragment."),
                         check("fsync-latency", CheckState.WARNING, 0.01, "seconds", null),
                         check("certificate-expiry", CheckState.OK, 604_800.0, "seconds", null),
                         check("peer-round-trip", CheckState.UNKNOWN, 0.1, "seconds", null)))));
@@ -143,7 +143,7 @@ final class InspectCommandsTest extends CtlFixture {
 
         assertTrue(warnings.endsWith("""
 
-                  critical  quota-use      Message.
+                  critical  quota-usage      Message.
                                            Defragment.
                   warning   fsync-latency  Message.
                 """), warnings);

@@ -112,7 +112,7 @@ final class SingleMemberGoldenIT {
             byte[] bytes = Files.readAllBytes(backup);
             bytes[bytes.length - 1] ^= 1;
             Files.write(backup, bytes);
-            cluster.comment("A bit of the backup has flipped.");
+            cluster.comment("The backup has a flipped bit.");
             cluster.run(node, "backup verify");
             cluster.run(node, "backup list");
             node.agent().terminate();
@@ -127,7 +127,7 @@ final class SingleMemberGoldenIT {
     @Test
     void alarms_quotaExceeded_matchesGoldenFile() throws Exception {
         AgentsSetup setup = AgentsSetup.of(1).withEtcdSettings(Map.of("ETCD_QUOTA_BACKEND_BYTES", "1048576"));
-        try (GoldenCluster cluster = new GoldenCluster(setup, Map.of("ETCD_AGENT_WARN_QUOTA_USE", "off"))) {
+        try (GoldenCluster cluster = new GoldenCluster(setup, Map.of("ETCD_AGENT_WARN_QUOTA_USAGE", "off"))) {
             Node node = cluster.node(1);
             cluster.record("alarms");
             Await.until("etcd raises the NOSPACE alarm", TIMEOUT, () -> {

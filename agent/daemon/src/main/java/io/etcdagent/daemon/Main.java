@@ -72,8 +72,8 @@ public final class Main {
             Exit status:
               0  Stopped by a signal, or the check passed (possibly with warnings).
               1  The agent could not start.
-              2  Invalid usage or configuration. With --check-config, also a problem that prevents the
-                 agent from connecting to etcd, or etcd from starting after a restart.
+              2  Invalid usage or configuration. Also returned by --check-config if the agent cannot
+                 connect to etcd, or if etcd would fail to restart.
               3  With --check-start: etcd must not be started.""";
 
     private final Map<String, String> environment;

@@ -186,7 +186,7 @@ final class ClearAlarmIT {
                     () -> coordinator.client().health().checks(),
                     checks -> checks.stream()
                             .anyMatch(check ->
-                                    check.id().equals(Check.QUOTA_USE.id()) && check.state() != CheckState.OK));
+                                    check.id().equals(Check.QUOTA_USAGE.id()) && check.state() != CheckState.OK));
             assertDryRunChangesNothing(coordinator);
 
             List<OperationEvent> events = coordinator.follow(coordinator.submit(request(false)));
@@ -228,7 +228,7 @@ final class ClearAlarmIT {
     @Test
     void clear_noAlarmCorruptAlarmOrLockHeld_isRefused() throws Exception {
         TestAgent coordinator = agents.get(1);
-        assertRefusedBy(GateId.NO_SPACE_ALARM, clear(coordinator));
+        assertRefusedBy(GateId.NOSPACE_ACTIVE, clear(coordinator));
 
         raiseAlarm(newAlarm(agents.get(0), "NOSPACE"));
         Alarm corruptAlarm = newAlarm(agents.get(2), "CORRUPT");

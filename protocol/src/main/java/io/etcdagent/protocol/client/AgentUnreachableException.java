@@ -61,7 +61,8 @@ public final class AgentUnreachableException extends AgentException {
                         .withNext("To join the group", "usermod -aG etcd-agent USER");
             case BUSY, TIMED_OUT -> notice.withNext(CHECK_LOG);
             case CONNECTION_LOST ->
-                notice.withDetail("The agent exited, or disconnected this client because it read nothing for a minute.")
+                notice.withDetail(
+                                "The agent exited, or dropped the connection because this client stopped reading for a minute.")
                         .withNext(CHECK_STATUS);
             case UNKNOWN_HOST -> notice.withNext("To check the host name", "getent hosts NAME");
             case NOT_LISTENING ->

@@ -19,7 +19,7 @@ public enum Check {
             "10%",
             "etcd exits if it cannot allocate the next 64 MiB WAL segment, and defragmentation needs space for a copy"
                     + " of the database."),
-    QUOTA_USE(
+    QUOTA_USAGE(
             Unit.PERCENT,
             "80%",
             "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until it is cleared."
@@ -53,7 +53,7 @@ public enum Check {
             "80%",
             "Without free file descriptors, etcd cannot accept connections or create WAL segments. etcd itself"
                     + " warns at 80%."),
-    PROGRAM_REPLACED(
+    BINARY_REPLACED(
             Unit.COUNT,
             "0",
             "The next start of etcd, even after a crash or reboot, would be an unplanned upgrade of one member.");
@@ -119,7 +119,7 @@ public enum Check {
 
     /** Returns whether the threshold can be changed or the check disabled. */
     boolean isConfigurable() {
-        return this != PROGRAM_REPLACED;
+        return this != BINARY_REPLACED;
     }
 
     /**

@@ -99,7 +99,7 @@ public record HealthChecks(
         try {
             return switch (check) {
                 case DISK_FREE -> diskFree();
-                case QUOTA_USE -> quotaUse();
+                case QUOTA_USAGE -> quotaUse();
                 case FRAGMENTATION -> fragmentation();
                 case FSYNC_LATENCY -> latency(check, "WAL fsync", EtcdMetrics::walFsync);
                 case COMMIT_LATENCY -> latency(check, "Backend commit", EtcdMetrics::backendCommit);
@@ -107,7 +107,7 @@ public record HealthChecks(
                 case RAFT_LAG -> raftLag();
                 case CERTIFICATE_EXPIRY -> certificateExpiry();
                 case OPEN_FILES -> openFiles();
-                case PROGRAM_REPLACED -> programReplaced();
+                case BINARY_REPLACED -> programReplaced();
             };
         } catch (NoResultException e) {
             return view(check, CheckState.UNKNOWN, "No result: " + e.getMessage() + ".", null, null);
@@ -178,7 +178,7 @@ public record HealthChecks(
                             .orElse(""));
         }
         if (quota.getAsLong() <= 0) {
-            return ok(Check.QUOTA_USE, "This member has no quota.");
+            return ok(Check.QUOTA_USAGE, "This member has no quota.");
         }
         long size = cluster.localId()
                 .flatMap(cluster::status)
@@ -191,11 +191,11 @@ public record HealthChecks(
                 .map(disk -> "etcd-agentctl db tables --file " + MemberFiles.databaseFile(disk.directory()))
                 .orElse("etcd-agentctl tables");
         return evaluate(
-                Check.QUOTA_USE,
+                Check.QUOTA_USAGE,
                 usedPercent,
                 usedPercent >= CRITICAL_PERCENT,
                 "Database size is " + FileSize.format(size) + " of a " + FileSize.format(quota.getAsLong()) + " quota ("
-                        + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USE))
+                        + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
                         + ").",
                 "Find the largest keys: " + tablesCommand
                         + ". Compact old revisions (etcdctl compact REVISION), then reclaim the space with"
@@ -349,7 +349,7 @@ public record HealthChecks(
         String executable = process().executable();
         boolean replaced = executable.endsWith(DELETED_SUFFIX);
         return evaluate(
-                Check.PROGRAM_REPLACED,
+                Check.BINARY_REPLACED,
                 replaced ? 1 : 0,
                 false,
                 replaced

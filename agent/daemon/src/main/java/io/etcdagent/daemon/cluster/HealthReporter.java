@@ -110,8 +110,8 @@ public final class HealthReporter {
         if (!available && !view.isListStale() && view.statusByMember().isEmpty()) {
             reasons.add("The cluster has a quorum, but no voter accepts new connections.");
         } else if (!available && !view.isMajorityFailingTls()) {
-            reasons.add("No voter serves linearizable reads: the quorum (" + list.quorum() + " of "
-                    + list.voters().size() + ") is lost or unreachable from this node.");
+            reasons.add("The quorum (" + list.quorum() + " of " + list.voters().size()
+                    + ") is lost or unreachable from this node. No voter serves linearizable reads.");
         }
         list.members().stream()
                 .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))

@@ -36,7 +36,7 @@ public enum Setting {
     REMOTE_OPERATE("", "Clients with full access. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
     METRICS_LISTEN("", "Loopback address that serves /metrics without TLS to all local users, such as 127.0.0.1:2391."),
     WARN_DISK_FREE(Check.DISK_FREE, "Minimum free space on the file system of etcd's data directory."),
-    WARN_QUOTA_USE(Check.QUOTA_USE, "Maximum size of the database file, relative to its quota."),
+    WARN_QUOTA_USAGE(Check.QUOTA_USAGE, "Maximum size of the database file, relative to its quota."),
     WARN_FRAGMENTATION(Check.FRAGMENTATION, "Maximum share of free pages in a database file larger than 100 MiB."),
     WARN_FSYNC_LATENCY(Check.FSYNC_LATENCY, "Maximum p99 latency of WAL fsync."),
     WARN_COMMIT_LATENCY(Check.COMMIT_LATENCY, "Maximum p99 latency of commits to the database file."),

@@ -186,7 +186,7 @@ public final class DiskReader {
                 try {
                     fingerprints.put(file, Files.readAttributes(file, "unix:ino,size,lastModifiedTime,ctime"));
                 } catch (NoSuchFileException e) {
-                    // The link's target may still be visible to another process.
+                    // A link that is broken in the agent's sandbox may resolve for etcd, so the file is not missing.
                     throw new IOException(file + " is a broken link or was just removed", e);
                 }
             }

@@ -274,7 +274,7 @@ record Evidence(
                 findMemberAtLocalPeerUrl().map(member -> !member.isStarted()).orElse(false);
         return joining
                 ? ConditionResult.unmet("This node was added to the cluster but has not joined yet.")
-                : ConditionResult.met(localLabel() + " has been a member of this cluster.");
+                : ConditionResult.met(localLabel() + " previously joined this cluster.");
     }
 
     ConditionResult quorumWithoutMember() {

@@ -106,7 +106,7 @@ final class FailureCatalog {
                     .explain("SIGKILL is sent by another process or by the kernel's OOM killer.")
                     .nextStep("Find the cause: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .suggestStart()
-                    .build("Do not modify {data}: killing etcd does not corrupt its data.", NOT_RECOMMENDED),
+                    .build("Do not delete or modify {data}. The data needs no repair after a kill.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))

@@ -29,7 +29,7 @@ public final class NospaceGates {
     /** The gates in display order. */
     public static final List<Gate<NospaceContext>> GATES = List.of(
             hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
-            hard(GateId.NO_SPACE_ALARM, context -> noSpaceAlarm(context.cluster())),
+            hard(GateId.NOSPACE_ACTIVE, context -> noSpaceAlarm(context.cluster())),
             hard(GateId.NO_OTHER_ALARM, context -> noOtherAlarm(context.cluster())),
             hard(GateId.ALL_MEMBERS_HEALTHY, context -> allMembersHealthy(context.cluster())),
             hard(GateId.NO_OTHER_DISRUPTION, context -> StopGates.noOtherDisruption(context.record())),

@@ -223,8 +223,8 @@ public final class RebuildGates {
         if (unresponsiveVoters.size() >= context.quorum()) {
             return failWithOverride(
                     GateId.MEMBERS_LOST,
-                    "Cannot determine whether " + join(unresponsiveVoters, Peer::label)
-                            + " accepted writes that this node has not received.",
+                    "The unresponsive members may have accepted writes that this node has not received: "
+                            + join(unresponsiveVoters, Peer::label) + ".",
                     "Start etcd on every host that still has its data. Override this gate only if their data is lost or you intend to restore a backup.");
         }
         return pass("The state of every other voter is known.");
@@ -249,7 +249,7 @@ public final class RebuildGates {
                     "The data is corrupt: " + corruption.get() + ".",
                     "Use another backup, or run the rebuild on another host. Override this gate only if there is no better copy.");
         }
-        return pass("No corruption was found. The member's data is checked after etcd has stopped.");
+        return pass("No corruption found so far. The data will be checked after etcd stops.");
     }
 
     private static GateResult walApplied(RebuildContext context) {

@@ -37,8 +37,7 @@ import java.util.function.Function;
 /** The gates for removing and replacing the dead local member. */
 public final class RecoverGates {
 
-    public static final NextStep SHOW_STEPS =
-            new NextStep("To list the steps that resolve this", "etcd-agentctl diagnose");
+    public static final NextStep SHOW_STEPS = new NextStep("To see how to fix this", "etcd-agentctl diagnose");
 
     /** The gates in display order. */
     public static final List<Gate<RecoverContext>> GATES = List.of(
@@ -53,7 +52,7 @@ public final class RecoverGates {
             hard(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(RecoverGates::noLearnerJoining)),
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
-            hard(GateId.LOCK_HELD, context -> StopGates.lockHeld(context.lock())),
+            hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())),
             hard(GateId.JOIN_SETTINGS, context -> joinSettings(context.joinBlocker())),
             hard(GateId.DATA_DIRECTORY, context -> dataDirectory(context.data())),
             hard(GateId.DISK_SPACE, context -> diskSpace(context.data())),

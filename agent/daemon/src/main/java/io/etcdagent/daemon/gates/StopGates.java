@@ -62,7 +62,7 @@ public final class StopGates {
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(StopGates::oneLeader)),
             soft(GateId.CAUGHT_UP, context -> context.evaluateOthers(StopGates::caughtUp)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
-            hard(GateId.LOCK_HELD, context -> lockHeld(context.lock())),
+            hard(GateId.LOCK_AVAILABLE, context -> lockAvailable(context.lock())),
             hard(GateId.SAME_MEMBER, context -> context.evaluateOthers(others -> sameMember(others, context))));
 
     /**
@@ -289,7 +289,7 @@ public final class StopGates {
                 : fail(
                                 others.describeQuorum()
                                         + " The cluster would be unavailable until this member is up again.",
-                                "Add members, or accept the outage with --allow-outage.")
+                                "With fewer than three voters, an outage cannot be avoided.")
                         .withRetry(new RetryOption("--allow-outage", null));
     }
 
@@ -425,7 +425,7 @@ public final class StopGates {
     }
 
     /** Passes if this operation holds the restart lock long enough for its next step or, in a dry run, if the lock is free. */
-    static GateResult lockHeld(LockState lock) {
+    static GateResult lockAvailable(LockState lock) {
         if (lock instanceof LockState.Held held) {
             String evidence =
                     "The restart lock is valid for another " + held.remaining().toMillis() + " ms (required: "

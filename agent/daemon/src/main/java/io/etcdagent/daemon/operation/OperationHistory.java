@@ -52,7 +52,7 @@ public final class OperationHistory implements AutoCloseable {
     private final Path directory;
     private final Time time;
 
-    /** The latest unwritten change by operation ID, which either saves or deletes the file. */
+    /** The latest pending write or delete for each operation ID. */
     private final Map<String, Runnable> pendingChanges = new ConcurrentHashMap<>();
 
     private final Time.Signal wakeUp;

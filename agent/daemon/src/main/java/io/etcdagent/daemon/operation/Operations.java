@@ -375,7 +375,7 @@ public final class Operations implements AutoCloseable {
                 .admissionGates()
                 .map(gates -> gates.failedGates(request))
                 .orElse(List.of());
-        boolean waitsForLock = failedGates.stream().anyMatch(gate -> gate.is(GateId.LOCK_HELD))
+        boolean waitsForLock = failedGates.stream().anyMatch(gate -> gate.is(GateId.LOCK_AVAILABLE))
                 && failedGates.stream().noneMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE));
         return waitsForLock ? List.of() : failedGates;
     }

@@ -105,7 +105,7 @@ public final class SafeStop {
         boolean acquired = newClaim.await(new RestartLock.WaitHandler() {
             @Override
             public void onWaitingFor(KeyValue predecessor, int waitersAhead) {
-                run.reportProgress("waiting for the restart lock, " + waitersAhead + " ahead in the queue: "
+                run.reportProgress("waiting for the restart lock (" + waitersAhead + " ahead), queued behind "
                         + lock.describe(predecessor));
             }
 

@@ -320,7 +320,7 @@ final class EtcdValidator {
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
                 "etcd's configuration is invalid: " + excerpt + (excerpt.endsWith(".") ? "" : "."),
-                "Correct them in " + location));
+                "Correct it in " + location));
     }
 
     /** The reason is the last line, unless the usage text or a stack trace follows it. */

@@ -152,7 +152,7 @@ public final class Watchdog implements AutoCloseable {
             nextKeepAlive = time.after(watchdogTimeout.dividedBy(2));
         } else if (!reportedStuck) {
             stuckThreads.forEach((namePrefix, stalledFor) -> log.error(
-                    "Thread {} has made no progress for {} s. Unless it recovers, systemd will restart the agent. Stack: {}",
+                    "Thread {}* has made no progress for {} s. Unless it recovers, systemd will restart the agent. Stack: {}",
                     namePrefix,
                     stalledFor.toSeconds(),
                     formatStackTrace(namePrefix)));
@@ -167,7 +167,7 @@ public final class Watchdog implements AutoCloseable {
                 .map(Watchdog::formatStackTrace)
                 .sorted()
                 .collect(Collectors.joining("; "));
-        return traces.isEmpty() ? "no thread named " + namePrefix : traces;
+        return traces.isEmpty() ? "no thread matches " + namePrefix + "*" : traces;
     }
 
     private static String formatStackTrace(Map.Entry<Thread, StackTraceElement[]> entry) {

@@ -66,26 +66,26 @@ class HealthChecksTest {
                 checkCase(Check.OPEN_FILES, node(), OK, "100 of 874 usable"),
                 checkCase(Check.OPEN_FILES, node().openFiles(720), WARNING, "720 of 874"),
                 checkCase(Check.OPEN_FILES, node().openFiles(870), CRITICAL, "LimitNOFILE=65536"),
-                checkCase(Check.PROGRAM_REPLACED, node(), OK, "matches the one on disk"),
+                checkCase(Check.BINARY_REPLACED, node(), OK, "matches the one on disk"),
                 checkCase(
-                        Check.PROGRAM_REPLACED,
+                        Check.BINARY_REPLACED,
                         node().executable("/usr/bin/etcd (deleted)"),
                         WARNING,
                         "/usr/bin/etcd was replaced after etcd started"),
                 checkCase(
-                        Check.QUOTA_USE,
+                        Check.QUOTA_USAGE,
                         node().dbSize(1, 1700 * MIB, 1600 * MIB),
                         WARNING,
                         "1.7 GiB of a 2.0 GiB quota (83%, threshold 80%)"),
                 checkCase(
-                        Check.QUOTA_USE,
+                        Check.QUOTA_USAGE,
                         node().dbSize(1, 1950 * MIB, 1600 * MIB),
                         CRITICAL,
                         "etcd-agentctl defragment --cluster"),
                 // Only a remote member's database is nearly full.
-                checkCase(Check.QUOTA_USE, node().dbSize(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
-                checkCase(Check.QUOTA_USE, node().quota(-1), OK, "This member has no quota."),
-                checkCase(Check.QUOTA_USE, node().withoutMetrics(), UNKNOWN, "timed out"));
+                checkCase(Check.QUOTA_USAGE, node().dbSize(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
+                checkCase(Check.QUOTA_USAGE, node().quota(-1), OK, "This member has no quota."),
+                checkCase(Check.QUOTA_USAGE, node().withoutMetrics(), UNKNOWN, "timed out"));
     }
 
     private static Stream<Case> etcdMetricsCases() {
@@ -220,7 +220,7 @@ class HealthChecksTest {
                 "LEADER_CHANGES",
                 "CERTIFICATE_EXPIRY",
                 "OPEN_FILES",
-                "PROGRAM_REPLACED"
+                "BINARY_REPLACED"
             })
     void views_staleOrMissingMeasurement_isUnknown(Check check) {
         CheckView stale = node().measuredAgo(Duration.ofMinutes(4)).view(check);

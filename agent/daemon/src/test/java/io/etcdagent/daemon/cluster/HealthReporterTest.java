@@ -84,8 +84,8 @@ class HealthReporterTest {
                         threeMembers().readFails(1).unreachable(2).unreachable(3),
                         UNAVAILABLE,
                         UNAVAILABLE,
-                        "No voter serves linearizable reads: the quorum (2 of 3)"),
-                new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "the quorum (1 of 1) is lost"),
+                        "The quorum (2 of 3) is lost"),
+                new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "The quorum (1 of 1) is lost"),
                 degraded(
                         threeMembers().alarm(2, "NOSPACE"),
                         "Alarm NOSPACE is active on " + M2 + ". See: etcd-agentctl alarms"),

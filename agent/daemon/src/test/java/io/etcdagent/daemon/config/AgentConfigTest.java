@@ -76,7 +76,7 @@ class AgentConfigTest {
                 invalid(Setting.METRICS_LISTEN, "127.0.0.1.example.org:2391", "127.0.0.1:0", "127.0.0.1:65536"),
                 invalid(Setting.METRICS_LISTEN, "127.0.0.1", ":2391", "2391"),
                 invalid(Setting.WARN_DISK_FREE, "10", "0%"),
-                invalid(Setting.WARN_QUOTA_USE, "101%"),
+                invalid(Setting.WARN_QUOTA_USAGE, "101%"),
                 invalid(Setting.WARN_FRAGMENTATION, "half"),
                 invalid(Setting.WARN_FSYNC_LATENCY, "10", "-1ms"),
                 invalid(Setting.WARN_CERTIFICATE_EXPIRY, "7 days", "5min", "OFF", "", "d"),

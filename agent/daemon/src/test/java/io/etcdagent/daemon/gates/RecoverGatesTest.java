@@ -40,7 +40,7 @@ class RecoverGatesTest extends AbstractGatesTest {
 
     RecoverGatesTest() {
         super("unit-known cluster-reachable member-identified member-dead quorum-without-me"
-                + " no-alarm no-learner-joining one-leader no-other-disruption lock-held join-settings"
+                + " no-alarm no-learner-joining one-leader no-other-disruption lock-available join-settings"
                 + " data-directory disk-space data-unusable");
     }
 
@@ -83,7 +83,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 failing(localDown().readFails(3), "linearizable read fails on peer", QUORUM_GATE),
                 failing(localDown().reportsLeader(3, MemberId.NONE), "peer has no leader", "one-leader"),
                 failing(localDown().alarmsUnavailable(), "alarms unavailable", "no-alarm"),
-                failing(localDown().lock(new LockState.Unknown("timed out")), "lock state unknown", "lock-held"),
+                failing(localDown().lock(new LockState.Unknown("timed out")), "lock state unknown", "lock-available"),
                 failing(
                         localDown().record(new RecordState.Unknown("timed out")),
                         "disruption record unknown",

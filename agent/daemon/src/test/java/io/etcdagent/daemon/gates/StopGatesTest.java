@@ -35,7 +35,7 @@ class StopGatesTest extends AbstractGatesTest {
 
     StopGatesTest() {
         super("unit-known cluster-reachable all-members-started others-healthy quorum-without-me no-alarm"
-                + " no-learner-joining one-leader caught-up no-other-disruption lock-held same-member");
+                + " no-learner-joining one-leader caught-up no-other-disruption lock-available same-member");
     }
 
     private static ClusterFixture threeMembers() {
@@ -65,7 +65,10 @@ class StopGatesTest extends AbstractGatesTest {
                         "no peer has a leader",
                         "one-leader"),
                 failing(threeMembers().alarmsUnavailable(), "alarms unavailable", "no-alarm"),
-                failing(threeMembers().lock(new LockState.Unknown("timed out")), "lock state unknown", "lock-held"),
+                failing(
+                        threeMembers().lock(new LockState.Unknown("timed out")),
+                        "lock state unknown",
+                        "lock-available"),
                 failing(
                         threeMembers().record(new RecordState.Unknown("timed out")),
                         "disruption record unknown",
@@ -201,13 +204,13 @@ class StopGatesTest extends AbstractGatesTest {
                 failing(
                         threeMembers().lock(new LockState.Held(TEN_SECONDS.minusMillis(1), TEN_SECONDS)),
                         "lock validity 1 ms too short",
-                        "lock-held"),
-                failing(threeMembers().lock(expired), "lock expired", "lock-held"),
+                        "lock-available"),
+                failing(threeMembers().lock(expired), "lock expired", "lock-available"),
                 passing(threeMembers().lock(new LockState.Free()), "lock free in a dry run"),
                 failing(
                         threeMembers().lock(new LockState.HeldByOther("m2")),
                         "lock held by another operation",
-                        "lock-held"),
+                        "lock-available"),
                 passing(threeMembers().record(new RecordState.Owned("op-1")), "record owned by this operation"),
                 failing(threeMembers().record(removed), "record removed externally", "no-other-disruption"),
                 failing(threeMembers().record(ownedByOther), "peer down for maintenance", "no-other-disruption"));
@@ -313,7 +316,7 @@ class StopGatesTest extends AbstractGatesTest {
                 ClusterFixture.of(2),
                 GateId.QUORUM_WITHOUT_ME,
                 "2 are required. The cluster would be unavailable until this member is up again.",
-                "--allow-outage");
+                "an outage cannot be avoided");
         ClusterFixture twoOfFiveLost = ClusterFixture.of(5).unreachable(2).unreachable(3);
         assertMessages(twoOfFiveLost, GateId.QUORUM_WITHOUT_ME, "Only 2 healthy voters would remain; 3 are required.");
         assertMessages(

@@ -347,7 +347,7 @@ final class RebuildOperation extends Operation {
     private static String describeRevision(RebuildManifest manifest) {
         return manifest.revision() > manifest.sourceRevision()
                 ? "The revision was bumped from " + manifest.sourceRevision() + " to " + manifest.revision()
-                        + ", so watching clients resynchronize without a restart."
+                        + ", so watch clients resynchronize without a restart."
                 : NO_BUMP_WARNING;
     }
 
@@ -437,7 +437,7 @@ final class RebuildOperation extends Operation {
                 events.reportProgress(
                         restoredData.canBumpRevision()
                                 ? "would bump the revision and mark it as compacted,"
-                                        + " so that watching clients resynchronize"
+                                        + " so that watch clients resynchronize"
                                 : NO_BUMP_WARNING);
             } catch (IOException e) {
                 return OperationResult.of(
