@@ -122,7 +122,8 @@ scenario_recover_resumes_after_host_crash() {
     local victim leader
     victim=$(first_follower)
     expected_down=("$victim")
-    assert roll_back "$victim" && assert install_breakpoints "$victim" && assert set_breakpoint "$victim" start || return 1
+    # Install the drop-in first: a settings change after the panic would invalidate the diagnosis.
+    assert install_breakpoints "$victim" && assert roll_back "$victim" && assert set_breakpoint "$victim" start || return 1
     run_in_background ctl "$victim" recover -y --reason 'host crash test'
     # etcd is about to start without data.
     assert await 60 on_host "$victim" test -s "$join_file" && assert await 60 is_at_breakpoint "$victim" || return 1
