@@ -265,8 +265,8 @@ private_apt() {
         -o APT::Update::Post-Invoke::=true -o APT::Sandbox::User="$(id -un)" "$@"
 }
 
-# Prints a sources.list entry for the system's mirror with another suite. The mirror is queried from apt, because
-# sources have two formats.
+# Prints a sources.list entry for the system's mirror with another suite. Asks apt for the mirror, to avoid parsing
+# both the one-line and the deb822 format.
 private_sources() {
     local mirror keyring components=main
     # shellcheck disable=SC2016 # expanded by apt

@@ -55,7 +55,7 @@ install_etcd() {
     for program in etcd etcdctl; do
         install -m 0755 "$2/$program" "$(host_root "$1")/usr/bin/$program"
     done
-    # etcdutl exists since 3.5, and is required for restoring snapshots since 3.6.
+    # etcdutl was added in 3.5, and is required to restore snapshots as of 3.6.
     [ ! -x "$2/etcdutl" ] || install -m 0755 "$2/etcdutl" "$(host_root "$1")/usr/bin/etcdutl"
 }
 

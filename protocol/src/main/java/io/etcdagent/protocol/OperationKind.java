@@ -51,7 +51,7 @@ public enum OperationKind implements WireEnum {
             case DEFRAGMENT -> "Defragmentation";
             case RECOVER -> "Recovery";
             case REBUILD -> "Rebuild";
-            case CLEAR_ALARM -> "NOSPACE cleanup";
+            case CLEAR_ALARM -> "Alarm clearing";
         };
     }
 

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param rollout the expected rollout ID. If set, the request is refused if another rollout is current
  * @param reason a one-line reason that is shown to other operators
- * @param pausedSince the start of the expected pause. If set, the request is refused if the rollout has been paused
+ * @param pausedSince when the rollout was paused, as last seen by the client. If set, the request is refused if the rollout has been paused
  *     again
  */
 @Json

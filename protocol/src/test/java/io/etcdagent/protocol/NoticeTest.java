@@ -16,7 +16,7 @@ class NoticeTest {
                 "The lock is held | The lock is held.",
                 "The lock is held. | The lock is held.",
                 "To fix this, run: systemctl edit etcd-agent | To fix this, run: systemctl edit etcd-agent",
-                "The old data is kept in: /var/lib/etcd/old | The old data is kept in: /var/lib/etcd/old"
+                "The old data was preserved: /var/lib/etcd/old | The old data was preserved: /var/lib/etcd/old"
             })
     void withDetail_addsPeriodExceptAfterCommandOrPath(String detail, String expected) {
         assertEquals(List.of(expected), Notice.of("Failed.").withDetail(detail).details());

@@ -38,8 +38,9 @@ final class AcceptRollbackCommand implements Subcommand {
     }
 
     private static List<String> format(AcceptedRollback result) {
-        Notice notice = Notice.of("Accepted cluster " + result.clusterId() + " at revision " + result.revision() + ".")
-                .withDetail("The other agents will accept it within seconds.");
+        Notice notice = Notice.of("Accepted the current data of cluster " + result.clusterId() + " at revision "
+                        + result.revision() + ".")
+                .withDetail("The other agents will pick this up within seconds.");
         if (result.abortedRollout() != null) {
             notice = notice.withDetail("Rollout " + result.abortedRollout() + " was aborted.");
         }

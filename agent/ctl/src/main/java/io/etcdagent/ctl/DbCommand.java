@@ -331,7 +331,7 @@ final class DbCommand {
             }
             Notice notice = Notice.of(result.file() + " is corrupt (" + result.corruptionCount()
                             + (result.corruptionCount() == 1 ? " error)." : " errors).")
-                            + " Do not start etcd on it or restore it.")
+                            + " Do not start etcd with this file or restore from it.")
                     .withDetails(formatCorruptions(result.corruptions(), result.corruptionCount()))
                     .withDetail("Readable: " + pages)
                     .withNext("If this is a member's database file", "etcd-agentctl recover --dry-run")

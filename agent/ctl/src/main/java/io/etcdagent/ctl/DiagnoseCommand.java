@@ -71,8 +71,8 @@ final class DiagnoseCommand implements Subcommand {
         lines.add("  Caution:  " + finding.avoid());
         lines.add("  Recovery: "
                 + switch (finding.recovery()) {
-                    case RECOMMENDED -> "Replacing the member fixes this.";
-                    case NOT_RECOMMENDED -> "Replacing the member does not fix this.";
+                    case RECOMMENDED -> "Replace the member to fix this.";
+                    case NOT_RECOMMENDED -> "Not recommended. Replacing the member would not fix this.";
                     case OPERATOR_DECISION -> "Replacing the member may fix this, depending on the cause.";
                 });
         addLabeled("  Next:     ", finding.nextSteps(), lines);

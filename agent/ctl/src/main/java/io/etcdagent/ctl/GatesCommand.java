@@ -12,7 +12,7 @@ import picocli.CommandLine.Command;
 @Command(
         name = "gates",
         description = {
-            "Show whether the local member can be restarted, and why",
+            "Show whether the local member can be restarted",
             "A gate is a safety check that must pass before etcd is stopped. The exit status is 3 if a gate fails."
         },
         footer = {"  etcd-agentctl gates", "  etcd-agentctl gates -o json"})

@@ -178,7 +178,7 @@ final class LockCommands {
         return List.of(
                 Color.YELLOW.apply(formatMember(disruption.memberName(), disruption.memberId())) + " on "
                         + disruption.host() + ' ' + state + " (since " + disruption.since() + phase + ")",
-                "  Operation " + disruption.operation() + ", token " + Long.toUnsignedString(disruption.token())
+                "  Operation " + disruption.operation() + ", fencing token " + Long.toUnsignedString(disruption.token())
                         + ", requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason()));
     }
 
@@ -186,7 +186,7 @@ final class LockCommands {
     static List<NextStep> releaseSteps(DisruptionView disruption) {
         return switch (disruption.kind()) {
             case STOP ->
-                List.of(new NextStep("To end the maintenance, on " + disruption.host(), "etcd-agentctl start"));
+                List.of(new NextStep("To end the maintenance, run on " + disruption.host(), "etcd-agentctl start"));
             case REBOOT_LOCK ->
                 List.of(new NextStep(
                         "To release the lock without a reboot, on " + disruption.host(),

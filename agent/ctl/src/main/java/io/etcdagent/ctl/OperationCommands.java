@@ -352,7 +352,7 @@ final class OperationCommands {
                 "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by typing"
                         + " the cluster name. To restore a backup into a healthy cluster, first stop etcd on the"
                         + " other hosts.",
-                "Bumps the revision, so that watch clients such as Kubernetes need no restart. Prints a warning if"
+                "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
                         + " the installed etcd is too old to support this.",
                 "Gates that can be overridden: members-lost, intact-data, wal-applied, latest-data, no-alarm, settled."
             },

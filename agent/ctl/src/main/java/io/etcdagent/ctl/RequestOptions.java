@@ -64,7 +64,7 @@ final class RequestOptions {
                                 + " (see REBOOTS in etcd-agent(8))")
         private boolean reboot;
 
-        @Option(names = "--if-required", description = "With --reboot: do nothing if the host needs no reboot")
+        @Option(names = "--if-required", description = "With --reboot: skip the host unless it requires a reboot")
         private boolean ifRequired;
 
         /** Returns the name of the hook, or null for a plain restart. */

@@ -101,7 +101,7 @@ final class WalCommand {
                     + wal.end().offset());
             lines.add("  Startup: "
                     + (wal.startable()
-                            ? "etcd replays the WAL from "
+                            ? "etcd will replay the WAL from "
                                     + wal.startSnapshot()
                                             .map(name -> "snapshot " + name)
                                             .orElse("the first entry")

@@ -59,7 +59,7 @@ final class GoldenCluster implements AutoCloseable {
 
     GoldenCluster(AgentsSetup setup, Map<String, String> agentSettings) throws AgentException {
         Map<String, String> etcdSettings = new HashMap<>(setup.etcdSettings());
-        // Prevents elections while a member gets no CPU time.
+        // Prevents spurious elections when a member is starved of CPU.
         etcdSettings.put("ETCD_ELECTION_TIMEOUT", setup.size() == 1 ? "1000" : "5000");
         etcdSettings.put("ETCD_INITIAL_CLUSTER_TOKEN", "prod");
         agents = TestAgents.start(setup.withEtcdSettings(etcdSettings).withEmbedded(defaults -> {

@@ -56,7 +56,7 @@ public final class Main {
                                Run it as the agent's user: sudo -u etcd etcd-agent --check-config
               --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.
               --data-paths     Print the directories that 'recover' and backups must be able to write to.
-                               Used by etcd-agent-adapt to configure the sandbox of the service.
+                               Used by etcd-agent-adapt to configure the service's sandbox.
               --version        Print the version.
 
             No configuration is needed on a typical host. The agent discovers the member's URL, certificates,

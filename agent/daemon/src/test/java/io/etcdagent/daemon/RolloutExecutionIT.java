@@ -150,7 +150,7 @@ final class RolloutExecutionIT {
         rollout.await(
                 "the member waits for the lock",
                 first,
-                member -> member.message().contains("waiting for the restart lock (1 ahead), queued behind "));
+                member -> member.message().contains("waiting for the restart lock at queue position 1, behind "));
         assertEquals(
                 List.of(first.name()),
                 last.client().lock().queue().stream()

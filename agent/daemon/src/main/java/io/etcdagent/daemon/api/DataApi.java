@@ -29,7 +29,7 @@ public final class DataApi implements AgentApi.Data {
         } catch (EtcdException e) {
             if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
                 long oldest = e.oldestRevision().getAsLong();
-                Notice notice = Notice.of("The watch missed changes that have been compacted.")
+                Notice notice = Notice.of("Cannot watch from that revision, because it has been compacted.")
                         .withDetail("To resume from the oldest available revision, use --rev " + oldest + ".");
                 throw ProblemType.COMPACTED.toException(notice, e);
             }

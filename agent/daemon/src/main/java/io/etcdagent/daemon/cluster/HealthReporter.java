@@ -43,7 +43,7 @@ public final class HealthReporter {
      * Problems found outside the health check, as complete sentences. Any of them makes the cluster or node at least
      * degraded.
      *
-     * @param cluster reports that a member is or may be down for maintenance
+     * @param cluster a message stating that a member is or may be down for maintenance
      * @param node local problems, such as invalid configuration, with their remedies
      */
     public record AdditionalReasons(Optional<String> cluster, List<String> node) {
@@ -61,7 +61,7 @@ public final class HealthReporter {
         this.staleAfter = staleAfter;
     }
 
-    /** Returns the health report, without the parts that do not affect the verdicts. */
+    /** Returns a health report with only the sections that affect the verdicts. */
     HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
         return new HealthReport(
                 cluster(observation.cluster(), additional),
@@ -110,8 +110,8 @@ public final class HealthReporter {
         if (!available && !view.isListStale() && view.statusByMember().isEmpty()) {
             reasons.add("The cluster has a quorum, but no voter accepts new connections.");
         } else if (!available && !view.isMajorityFailingTls()) {
-            reasons.add("The quorum (" + list.quorum() + " of " + list.voters().size()
-                    + ") is lost or unreachable from this node. No voter serves linearizable reads.");
+            reasons.add("Quorum is lost, or this node cannot reach a majority (" + list.quorum() + " of "
+                    + list.voters().size() + " voters required). No voter serves linearizable reads.");
         }
         list.members().stream()
                 .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))

@@ -59,7 +59,7 @@ public final class DisruptionRecord {
             String phaseText = kind.needsExplicitStart() && phase == Phase.HOOK ? "" : ", phase " + phase.wireName();
             return memberName + " (" + memberId + ") on " + host + " " + describeState() + " (since " + since
                     + ", operation " + operation + phaseText + ", requested by " + requestedBy
-                    + (reason.isEmpty() ? "" : ": " + reason) + ")";
+                    + (reason.isEmpty() ? "" : ", reason: " + reason) + ")";
         }
 
         private String describeState() {

@@ -139,7 +139,7 @@ public final class RestartLock {
         return claimant(key)
                 .map(claimant -> claimant.memberName() + " (" + claimant.memberId() + ") on " + claimant.host()
                         + " since " + claimant.since() + ", requested by " + claimant.requestedBy()
-                        + (claimant.reason().isEmpty() ? "" : ": " + claimant.reason()))
+                        + (claimant.reason().isEmpty() ? "" : ", reason: " + claimant.reason()))
                 .orElseGet(() -> key.key() + ", not created by etcd-agent (probably by etcdctl lock)");
     }
 

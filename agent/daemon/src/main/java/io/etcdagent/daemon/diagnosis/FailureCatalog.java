@@ -103,7 +103,7 @@ final class FailureCatalog {
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
                     .describe("{member} is down because its process was killed.")
-                    .explain("SIGKILL is sent by another process or by the kernel's OOM killer.")
+                    .explain("etcd received SIGKILL, either from another process or from the kernel's OOM killer.")
                     .nextStep("Find the cause: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .suggestStart()
                     .build("Do not delete or modify {data}. The data needs no repair after a kill.", NOT_RECOMMENDED),

@@ -26,7 +26,7 @@ final class GateMessages {
 
     /** Returns a step that runs the command on the hosts of the given members. */
     static NextStep runOn(List<Member> members, String command) {
-        String hosts = join(members, member -> member.isStarted() ? member.name() : member.label());
+        String hosts = joinWithAnd(members, member -> member.isStarted() ? member.name() : member.label());
         return new NextStep("On " + hosts + ", run", command);
     }
 
@@ -38,8 +38,16 @@ final class GateMessages {
         return items.stream().map(formatter).collect(Collectors.joining(", "));
     }
 
+    /** Joins items for use within a sentence, as in "a, b and c". */
+    static <T> String joinWithAnd(List<T> items, Function<T, String> formatter) {
+        int last = items.size() - 1;
+        return last < 1
+                ? join(items, formatter)
+                : join(items.subList(0, last), formatter) + " and " + formatter.apply(items.get(last));
+    }
+
     /** Joins sentences that have no final period. */
-    static String joinSentences(List<String> joinSentences) {
-        return String.join(". ", joinSentences) + ".";
+    static String joinSentences(List<String> sentences) {
+        return String.join(". ", sentences) + ".";
     }
 }

@@ -179,7 +179,8 @@ public final class RebuildGates {
                     new NextStep("If it is the rebuilt cluster, join it", OtherClusters.joinCommand(unit)));
         }
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
-        String runningHosts = runningPeers.isEmpty() ? "this host" : join(runningPeers, Peer::label);
+        String runningHosts =
+                runningPeers.isEmpty() ? "this host" : GateMessages.joinWithAnd(runningPeers, Peer::label);
         String stopCommand = "systemctl stop " + unit;
         List<Member> servingVoters = cluster.servingVoters();
         if (!servingVoters.isEmpty()) {

@@ -151,7 +151,7 @@ public final class RecoverGates {
             return fail(
                     "A quorum was last confirmed " + cluster.listAge().toSeconds()
                             + " s ago. Without a quorum, no member can be removed or added.",
-                    "Use the diagnosis to decide whether to wait or to rebuild.",
+                    "Diagnose the cluster before you decide whether to wait or to rebuild.",
                     SHOW_STEPS);
         }
         return StopGates.checkMemberList(cluster, context.manualCommands().unit())
@@ -292,7 +292,7 @@ public final class RecoverGates {
                             + " ETCD_INITIAL_ADVERTISE_PEER_URLS from the environment. To recover the member manually, see etcd-agentctl(1).",
                     CHECK_CONFIG);
         }
-        return pass("etcd reads its join settings from the environment.");
+        return pass("etcd reads its initial-cluster settings from the environment.");
     }
 
     /** Passes if the data can be moved aside. The agent never deletes data. */

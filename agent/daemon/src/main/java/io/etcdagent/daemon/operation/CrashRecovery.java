@@ -463,7 +463,7 @@ final class CrashRecovery {
                 : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
                         .withNext(NextCommands.RELEASE_REBOOT_LOCK);
         return notice.withDetail("Operation " + stop.operationId() + " was requested by " + stop.requestedBy()
-                + (stop.reason().isEmpty() ? "" : ": " + stop.reason()));
+                + (stop.reason().isEmpty() ? "" : " (reason: " + stop.reason() + ")") + ".");
     }
 
     private boolean isKnownToBeUp() {

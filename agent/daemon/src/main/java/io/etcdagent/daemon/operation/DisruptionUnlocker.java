@@ -75,7 +75,7 @@ public final class DisruptionUnlocker {
             if (!local) {
                 String command = "etcd-agentctl unlock " + operationId;
                 throw refusal(Notice.of("Unlock refused: the record belongs to the agent on " + label
-                                + ", which may still stop its member.")
+                                + ", whose operation may still be in progress.")
                         .withNext("On " + disruption.host(), command + " --reason TEXT")
                         .withNext("If that host or its agent is permanently lost", command + " --force --reason TEXT"));
             }

@@ -136,7 +136,8 @@ public final class MemberLifecycle {
             Notice notice = Notice.of(label + " was " + action + " but is not healthy.")
                     .withDetails(priorFailures)
                     .withDetails(diagnose())
-                    .withDetail("No other member can be stopped while the agent keeps trying to start etcd.")
+                    .withDetail(
+                            "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
                     .withNext(NextCommands.DIAGNOSE)
                     .withNext("To take over manually", "systemctl stop etcd-agent etcd-agent-rescue.timer");
             return OperationResult.unfinished(notice).withGates(failedGates);
@@ -148,7 +149,7 @@ public final class MemberLifecycle {
                     .withDetails(priorFailures);
             result = OperationResult.of(OperationState.FAILED, notice).withGates(failedGates);
         } else if (priorFailures.isEmpty()) {
-            result = OperationResult.of(OperationState.SUCCEEDED, label + " " + action + " and verified.");
+            result = OperationResult.of(OperationState.SUCCEEDED, label + " was " + action + " and is healthy.");
         } else {
             Notice notice =
                     Notice.of(run.request().kind().displayName() + " failed, but " + label + " is healthy again.");

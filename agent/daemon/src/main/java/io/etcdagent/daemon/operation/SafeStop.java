@@ -105,7 +105,7 @@ public final class SafeStop {
         boolean acquired = newClaim.await(new RestartLock.WaitHandler() {
             @Override
             public void onWaitingFor(KeyValue predecessor, int waitersAhead) {
-                run.reportProgress("waiting for the restart lock (" + waitersAhead + " ahead), queued behind "
+                run.reportProgress("waiting for the restart lock at queue position " + waitersAhead + ", behind "
                         + lock.describe(predecessor));
             }
 

@@ -128,9 +128,8 @@ public final class RolloutPlanner {
         Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
         List<GateView> gates = checkGates(plan.view(), cluster);
         gates.add(checkNoOtherRollout(node));
-        String outcome = Gate.failed(gates).isEmpty() ? " can start now." : " would be refused.";
-        return plan.asPlan(
-                Notice.of(plan.view().kind().displayName() + outcome + " Nothing was started (dry run)."), gates);
+        String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
+        return plan.asPlan(Notice.of("Dry run: " + outcome + " Nothing was started."), gates);
     }
 
     /** Builds the requested rollout without any remote calls. */

@@ -372,7 +372,7 @@ final class RolloutWorker {
                     rollout,
                     localMember,
                     RolloutMemberState.SUCCEEDED,
-                    Notice.of(label + " was restarted and verified."));
+                    Notice.of(label + " was restarted and is healthy."));
         } else {
             // The step is repeated, including its gates.
             report(rollout, localMember, RolloutMemberState.PENDING, Notice.of("Interrupted. Will be retried."));

@@ -16,7 +16,7 @@ class HealthApiTest {
 
     private static final Duration STALE_AFTER = Duration.ofSeconds(20);
     private static final String DETAILS =
-            " for maintenance (since 2026-11-23T03:00:00Z, operation op-1, phase stop, requested by uid 0: a new disk)."
+            " for maintenance (since 2026-11-23T03:00:00Z, operation op-1, phase stop, requested by uid 0, reason: a new disk)."
                     + " Other restarts are blocked until the member is healthy again. ";
 
     private static Optional<String> reason(State state, Duration age, String... failure) {

@@ -84,8 +84,8 @@ class HealthReporterTest {
                         threeMembers().readFails(1).unreachable(2).unreachable(3),
                         UNAVAILABLE,
                         UNAVAILABLE,
-                        "The quorum (2 of 3) is lost"),
-                new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "The quorum (1 of 1) is lost"),
+                        "majority (2 of 3 voters required)"),
+                new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "majority (1 of 1 voters required)"),
                 degraded(
                         threeMembers().alarm(2, "NOSPACE"),
                         "Alarm NOSPACE is active on " + M2 + ". See: etcd-agentctl alarms"),

@@ -504,9 +504,9 @@ final class MemberReplacement {
     private OperationResult finish(OperationState state, Notice outcome) {
         List<Path> oldDataPaths = oldDataPaths();
         Notice notice = outcome.withDetails(oldDataPaths.stream()
-                        .map(path -> "The old data is kept in: " + path)
+                        .map(path -> "The old data was preserved: " + path)
                         .toList())
-                .withDetail("A snapshot from before the recovery is kept in: " + memberData.snapshotPath(run.id()));
+                .withDetail("A snapshot was saved before the recovery: " + memberData.snapshotPath(run.id()));
         if (!oldDataPaths.isEmpty() && !oldDataNeeded) {
             notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths));
         }

@@ -321,7 +321,9 @@ final class RebuildOperation extends Operation {
                 + run.node().cluster().hex();
         List<String> details = new ArrayList<>();
         manifest.map(RebuildOperation::describeRevision).ifPresent(details::add);
-        restoredData.findMovedAside(oldDataSuffix()).forEach(path -> details.add("The old data is kept in: " + path));
+        restoredData
+                .findMovedAside(oldDataSuffix())
+                .forEach(path -> details.add("The old data was preserved: " + path));
         String joinCommand =
                 OtherClusters.joinCommand(localEtcd.unit().manualCommands().unit());
         if (conflictingClusters.isEmpty()) {

@@ -343,7 +343,8 @@ final class RecoverOperation extends Operation {
                     + downVoters.stream().map(Member::label).collect(Collectors.joining(", ")));
         }
         events.enterPhase(
-                Phase.START, "would start etcd without data and with the initial cluster " + context.initialCluster());
+                Phase.START,
+                "would start etcd with an empty data directory and --initial-cluster=" + context.initialCluster());
         if (context.supportsLearners()) {
             events.enterPhase(
                     Phase.PROMOTE,

@@ -118,11 +118,11 @@ public final class RecoverProcedure extends ReplacementProcedure {
         ClusterView cluster = observer.observeCluster();
         if (cluster.isListStale()) {
             // The quorum may be permanently lost, so a rebuild must still be accepted.
-            return Optional.of(new PendingWork.MemberUnhealthy(Notice.of(
-                            "Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
-                    .withDetail("A snapshot from before the recovery, usable with rebuild --backup, is kept in: "
-                            + memberData.snapshotPath(checkpoint.operationId()))
-                    .withNext("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")));
+            return Optional.of(new PendingWork.MemberUnhealthy(
+                    Notice.of("Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
+                            .withDetail("A snapshot for use with rebuild --backup was saved before the recovery: "
+                                    + memberData.snapshotPath(checkpoint.operationId()))
+                            .withNext("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")));
         }
         return checkSuspension(checkpoint, cluster);
     }
