@@ -143,7 +143,7 @@ final class InspectCommandsTest extends CtlFixture {
 
         assertTrue(warnings.endsWith("""
 
-                  critical  quota-usage      Message.
+                  critical  quota-usage    Message.
                                            Defragment.
                   warning   fsync-latency  Message.
                 """), warnings);

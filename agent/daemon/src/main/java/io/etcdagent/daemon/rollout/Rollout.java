@@ -286,7 +286,7 @@ public record Rollout(
     }
 
     private static Notice withReason(Notice notice, String reason) {
-        return reason.isEmpty() ? notice : notice.withDetail("Reason: " + reason);
+        return reason.isEmpty() ? notice : notice.withDetail("Reason: " + reason + (reason.endsWith(".") ? "" : "."));
     }
 
     private Rollout resume(Notice notice, String now) {

@@ -46,7 +46,8 @@ public final class StatusLine {
             boolean active = unit.activeState().equals("active");
             parts.add(unit.name() + " " + unit.activeState() + (active ? "" : " (" + unit.subState() + ")"));
         }
-        return truncate(String.join("; ", parts).replace(".; ", "; ").replaceAll("\\s+", " "), MAX_LENGTH);
+        return truncate(
+                String.join("; ", parts).replaceAll("(?<!\\.)\\.; ", "; ").replaceAll("\\s+", " "), MAX_LENGTH);
     }
 
     private static String describeHealth(HealthReport health) {

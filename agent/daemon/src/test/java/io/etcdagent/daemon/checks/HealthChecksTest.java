@@ -241,7 +241,7 @@ class HealthChecksTest {
 
         assertEquals(1, diskFull.size(), diskFull::toString);
         assertTrue(diskFull.get(0).contains("127.0 MiB of 200.0 MiB"), diskFull::toString);
-        assertTrue(diskFull.get(0).endsWith("member/."), diskFull::toString);
+        assertTrue(diskFull.get(0).endsWith("member/"), diskFull::toString);
         assertEquals(1, HealthChecks.imminentFailures(filesExhausted).size(), "etcd is about to refuse new clients");
         assertEquals(List.of(), HealthChecks.imminentFailures(diskLow));
     }

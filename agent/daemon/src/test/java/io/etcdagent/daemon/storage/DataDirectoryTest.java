@@ -145,7 +145,9 @@ class DataDirectoryTest {
 
         String message = planError(wal);
 
-        assertTrue(message.startsWith(wal + " is a mount point on the host or in the agent's sandbox. Run"), message);
+        assertTrue(
+                message.startsWith(wal + " is a mount point on the host or in the agent's sandbox. As root, run"),
+                message);
         assertEquals(before, files());
     }
 

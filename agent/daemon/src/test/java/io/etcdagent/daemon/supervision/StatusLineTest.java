@@ -28,10 +28,10 @@ class StatusLineTest {
     void of_showsHealthAndUnitState() {
         assertEquals("healthy; etcd.service active", line(healthy));
         assertEquals(
-                "UNAVAILABLE: No leader.; etcd.service active",
+                "UNAVAILABLE: No leader; etcd.service active",
                 line(report(Verdict.UNAVAILABLE, "active", "running", "No leader.")));
         assertEquals(
-                "degraded: node3 is unreachable.; etcd.service activating (auto-restart)",
+                "degraded: node3 is unreachable; etcd.service activating (auto-restart)",
                 line(report(
                         Verdict.DEGRADED, "activating", "auto-restart", "node3 is unreachable.", "Another reason.")));
     }

@@ -23,7 +23,7 @@ class DefragmentOutcomeTest {
                 "      |           | SUCCEEDED | was defragmented (40.0 KiB before, unknown size after)",
                 "12288 | timed out | SUCCEEDED | The file has shrunk although the request failed: timed out",
                 "40960 | timed out | FAILED    | may not have been defragmented (40.0 KiB before, 40.0 KiB after). The request failed: timed out",
-                "      | timed out | FAILED    | unknown size after). The request failed: timed out. After fixing the cause: etcd-agentctl defragment"
+                "      | timed out | FAILED    | unknown size after). The request failed: timed out; After fixing the cause: etcd-agentctl defragment"
             })
     void state_succeedsIfCallSucceededOrFileShrank(
             @Nullable Long sizeAfter, @Nullable String error, OperationState state, String expectedText) {
