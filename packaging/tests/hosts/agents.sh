@@ -70,7 +70,7 @@ first_follower() {
     local leader name
     leader=$(leader_host)
     # IDs have no leading zeros, so shorter IDs sort first.
-    etcdctl_long "$leader" member list | awk -F', ' '{ print length($1), $1, $3 }' | sort -k 1n -k 2 | while read -r _ _ name; do
+    etcdctl_with_long_timeout "$leader" member list | awk -F', ' '{ print length($1), $1, $3 }' | sort -k 1n -k 2 | while read -r _ _ name; do
         [ "$name" = "$leader" ] || { printf '%s\n' "$name"; return; }
     done
 }
@@ -122,12 +122,12 @@ restart_agent_with() {
 kill_agent() { on_host "$1" systemctl kill -s KILL --kill-whom=main etcd-agent; }
 
 # lock_leases HOST: prints the leases of the restart lock's holder and waiters, read from the member on HOST.
-lock_leases() { etcdctl_long "$1" get --prefix --keys-only /etcd-agent/lock/restart/ | sed -n 's|^/etcd-agent/lock/restart/||p'; }
+lock_leases() { etcdctl_with_long_timeout "$1" get --prefix --keys-only /etcd-agent/lock/restart/ | sed -n 's|^/etcd-agent/lock/restart/||p'; }
 
 # revoke_leases HOST LEASE…: revokes the leases of a dead agent, which would otherwise expire after 30 s.
 revoke_leases() {
     local lease
-    for lease in "${@:2}"; do etcdctl_long "$1" lease revoke "$lease" >/dev/null 2>&1; done
+    for lease in "${@:2}"; do etcdctl_with_long_timeout "$1" lease revoke "$lease" >/dev/null 2>&1; done
 }
 
 # --- Blocking a restart in a phase -----------------------------------------------------------------

@@ -142,9 +142,9 @@ etcdctl_on() {
         --dial-timeout 2s --command-timeout 4s "$@"
 }
 
-# etcdctl_long NAME ARGUMENTS…: like etcdctl_on with a long timeout, for commands that are not retried. On a busy
+# etcdctl_with_long_timeout NAME ARGUMENTS…: like etcdctl_on with a long timeout, for commands that are not retried. On a busy
 # machine a response can take seconds.
-etcdctl_long() { etcdctl_on "$1" --command-timeout 60s "${@:2}"; }
+etcdctl_with_long_timeout() { etcdctl_on "$1" --command-timeout 60s "${@:2}"; }
 
 # Waits for a leader and prints the name of its host.
 leader_host() { await 60 current_leader_host; }

@@ -97,12 +97,12 @@ scenario_agent_out_of_memory_during_restart() {
     expected_down=(host1)
     assert restart_until_breakpoint host1 hook || return 1
     old_pid=$(main_pid host1 etcd-agent)
-    head -c 1000000 /dev/zero | etcdctl_long host2 put large >/dev/null || return 1
+    head -c 1000000 /dev/zero | etcdctl_with_long_timeout host2 put large >/dev/null || return 1
     assert as_etcd prlimit --pid "$old_pid" --as=1 || return 1
     api host1 '/v1/keys/large?valueBytes=1000000' >/dev/null
     assert await 60 agent_was_restarted host1 "$old_pid" || return 1
     assert on_host host1 sh -c 'journalctl -u etcd-agent -n 200 --no-pager | grep -q OutOfMemoryError' || return 1
-    etcdctl_long host2 del large >/dev/null
+    etcdctl_with_long_timeout host2 del large >/dev/null
     clear_breakpoint host1
     wait_for_background
 }
@@ -268,10 +268,10 @@ scenario_rebuild_restores_writes_after_fork() {
         assert exits_with 3 ctl host1 recover --yes || return 1
     # shellcheck disable=SC2016 # for sed
     assert on_host host3 sed -i '$d' "$(settings_file)" && assert on_host host3 systemctl stop etcd && assert rebuild &&
-        assert exits_with 0 etcdctl_long host1 get /tracked/30 && assert output_contains kept && assert restore_cluster_state
+        assert exits_with 0 etcdctl_with_long_timeout host1 get /tracked/30 && assert output_contains kept && assert restore_cluster_state
 }
 
-write_tracked_keys() { local n; for n in $(seq 30); do etcdctl_long host1 put "/tracked/$n" kept >/dev/null || return 1; done; }
+write_tracked_keys() { local n; for n in $(seq 30); do etcdctl_with_long_timeout host1 put "/tracked/$n" kept >/dev/null || return 1; done; }
 diagnosis_contains() { api "$1" /v1/diagnosis | grep -qF "$2"; }
 
 # destroy_disks HOST…: destroys the disks of these hosts simultaneously, under write load. The hosts then boot with
@@ -327,7 +327,7 @@ rebuild() {
 loss_matches_reported_revision() {
     [ -n "$reported_revision" ] || fail "the rebuild reported no revision: $output" || return 1
     awk -v last="$reported_revision" '$2 <= last { print $1 }' "$hosts_work/acknowledged" | sort >"$hosts_work/expected"
-    etcdctl_long host1 get --prefix --keys-only /tracked/ | sed -n 's|^/tracked/||p' | sort >"$hosts_work/present"
+    etcdctl_with_long_timeout host1 get --prefix --keys-only /tracked/ | sed -n 's|^/tracked/||p' | sort >"$hosts_work/present"
     # Unacknowledged writes may also be present.
     awk '{ print $1 }' "$hosts_work/acknowledged" | sort | comm -12 - "$hosts_work/present" | cmp -s - "$hosts_work/expected" ||
         fail "expected $(wc -l <"$hosts_work/expected") writes up to revision $reported_revision, found $(wc -l <"$hosts_work/present")" ||
@@ -340,7 +340,7 @@ loss_matches_reported_revision() {
 restore_cluster_state() {
     local name
     for name in "${cluster_hosts[@]}"; do on_host "$name" systemctl enable -q etcd || return 1; done
-    await_idle_cluster && collect_report && hashes_are_equal && etcdctl_long host1 del --prefix /tracked/ >/dev/null
+    await_idle_cluster && collect_report && hashes_are_equal && etcdctl_with_long_timeout host1 del --prefix /tracked/ >/dev/null
 }
 
 # Runs last, because etcd cannot be downgraded.

@@ -11,10 +11,10 @@ data_directory() {
 }
 
 # status_field HOST FIELD: prints a numeric field of the member's endpoint status, such as raftAppliedIndex.
-status_field() { etcdctl_long "$1" endpoint status -w json 2>/dev/null | sed -n "s/.*\"$2\":\([0-9]*\).*/\1/p"; }
+status_field() { etcdctl_with_long_timeout "$1" endpoint status -w json 2>/dev/null | sed -n "s/.*\"$2\":\([0-9]*\).*/\1/p"; }
 
 # Prints the leader and its term, which changes with every election.
-leader_and_term() { etcdctl_long "$1" endpoint status -w json | sed -n 's/.*"raft_term":\([0-9]*\).*"leader":\([0-9]*\).*/\2 \1/p'; }
+leader_and_term() { etcdctl_with_long_timeout "$1" endpoint status -w json | sed -n 's/.*"raft_term":\([0-9]*\).*"leader":\([0-9]*\).*/\2 \1/p'; }
 
 has_applied() { [ "$(status_field "$1" raftAppliedIndex)" -ge "$2" ] 2>/dev/null; }
 
@@ -33,8 +33,8 @@ roll_back() {
     on_host "$name" systemctl start etcd && await 60 member_is_healthy "$name" || return 1
     write_filler_keys "$leader" && await 60 has_applied "$name" "$(status_field "$leader" raftAppliedIndex)" || return 1
     on_host "$name" systemctl stop etcd || return 1
-    # Keep the directory itself, because the agent's sandbox has it bind-mounted. Real disks are not restored under a
-    # running host.
+    # Keep the directory itself, because the agent's sandbox has it bind-mounted. This matters only in the test:
+    # a real disk is restored while the host is off.
     # shellcheck disable=SC2016
     on_host "$name" sh -c 'rm -rf "$2/member" && mv "$1/member" "$2/member"' sh /var/lib/disk-snapshot "$directory" || return 1
     cursor=$(journal_cursor "$name")
@@ -43,11 +43,11 @@ roll_back() {
     [ "$(leader_and_term "$leader")" = "$initial_term" ] || { log "the leader changed during the rollback"; return 1; }
 }
 
-# Advances the log beyond the copy, even without other load.
+# Writes a few keys, so that the Raft log is ahead of the disk snapshot even on an idle cluster.
 write_filler_keys() {
     local number
     for number in 1 2 3; do
-        etcdctl_long "$1" put "/filler/$number" "$number" >/dev/null || return 1
+        etcdctl_with_long_timeout "$1" put "/filler/$number" "$number" >/dev/null || return 1
     done
 }
 
@@ -70,7 +70,7 @@ hashkv() {
 # Compares the hashes of all members at a common revision.
 hashes_are_equal() {
     local name revision hashes=''
-    revision=$(etcdctl_long host1 get --consistency=l /health-probe -w json | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
+    revision=$(etcdctl_with_long_timeout host1 get --consistency=l /health-probe -w json | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
     for name in "${cluster_hosts[@]}"; do
         await 30 has_hash "$name" "$revision" || fail "$name has no hash at revision $revision" || return 1
         hashes+="$(hashkv "$name" "$revision")"$'\n'
@@ -86,7 +86,7 @@ checksums() {
     on_host "$1" sh -c 'cd "$1" && find . -type f -exec sha256sum {} + | sort -k 2' sh "$2"
 }
 
-member_id() { etcdctl_long "$(leader_host)" member list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
+member_id() { etcdctl_with_long_timeout "$(leader_host)" member list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
 
 # Succeeds if the member is a healthy voter and all members have started. A learner rejects linearizable reads.
 is_healthy_voter() { member_is_healthy "$1" && [ "$(etcdctl_on "$1" member list | grep -c ', started, ')" = "${#cluster_hosts[@]}" ]; }

@@ -127,7 +127,9 @@ final class ExampleControllerIT {
         Await.until(
                 "the controller reports the restart of another member",
                 TIMEOUT,
-                () -> readOutput("run-1.out").lines().anyMatch(line -> line.matches("first: node[23]: running in .*")));
+                () -> readOutput("run-1.out")
+                        .lines()
+                        .anyMatch(line -> line.matches("first: node[23]: running \\(phase .*")));
         followedAgent.kill();
         Await.until(
                 "the controller reports the unreachable agent",

@@ -44,7 +44,7 @@ class OperationCheckpointTest {
     }
 
     @Test
-    void keepsMemberDown_onlyForStopInEffect() {
+    void keepsMemberDown_onlyAfterStopOperationStoppedEtcd() {
         assertEquals(
                 Set.of(Phase.STOP, Phase.HOOK),
                 matchingPhases(OperationKind.STOP, OperationCheckpoint::keepsMemberDown));
@@ -52,7 +52,7 @@ class OperationCheckpointTest {
         assertEquals(NO_PHASES, matchingPhases(OperationKind.START, OperationCheckpoint::keepsMemberDown));
     }
 
-    /** A rebuild is not protected by the lock, so it moves the old data last and must complete from then on. */
+    /** A rebuild has no lock, so it moves the old data aside as late as possible. After that, it must complete. */
     @Test
     void isCommittedReplacement_fromRemoveOrMoveAsidePhase() {
         assertEquals(
