@@ -44,9 +44,9 @@ all_jobs() {
     cat <<'END'
 always  java   build           12  -
 always  hosts  fetch           15  -
-short   java   tests           16  build,fetch
+short   java   tests           22  build,fetch
 all     java   all-tests       40  build,fetch
-all     java   tests-etcd-3.4  20  build,fetch
+all     java   tests-etcd-3.4  26  build,fetch
 always  hosts  packages        25  build
 short   hosts  debian          10  root,packages,fetch
 all     hosts  all-debian      30  root,packages,fetch
@@ -57,7 +57,7 @@ all     hosts  etcd-3.7         9  root,packages,fetch
 all     hosts  regressions      9  root,packages,fetch
 all     any    faults          26  build,fetch
 short   hosts  quickstart       4  build,fetch
-all     any    all-quickstart    8  build,fetch
+all     any    all-quickstart   8  build,fetch
 always  hosts  lint             5  -
 END
 }
