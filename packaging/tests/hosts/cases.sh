@@ -107,7 +107,7 @@ case_config_overrides_flags() {
         write_file etc/etcd/etcd.conf.yml 0644
     boot_host
     expect_healthy
-    expect_config_output "the flag and the misspelled key are ignored" 'ignores --quota-backend-bytes.*unrecognized settings: max-wal[.]'
+    expect_config_output "the flag and the misspelled key are ignored" 'ignores --quota-backend-bytes.*unrecognized settings: max-wal[ .]'
     expect_no_config_match "a float value is accepted" PROBLEM
     expect_output "health: uses the quota from the config file" '8[.]0 GiB' etcd-agentctl health --detail
 }
@@ -292,7 +292,7 @@ END
     expect_config_output "reads name and address from the running process" "http://$address:2379.*etcd: name +epsilon"
     expect_no_config_match "does not report etcd's defaults" 'etcd: name +default|advertises only'
     on_host host1 systemctl stop etcd
-    expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +unknown +/opt/etcd may set it'
+    expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +unknown .*unless /opt/etcd sets it'
     expect_no_config_match "does not assume the default name" 'etcd: name +default'
 }
 
