@@ -905,8 +905,12 @@ components:
         - recover: replace the failed local member with a new one that replicates its data from the others.
         - rebuild: after a permanent loss of quorum, create a new single-member cluster from the local data or a backup.
           The other nodes join with recover.
+        - join: add this host to an existing cluster as a new member.
+        - leave: remove the local member from the cluster, stop etcd and move its data aside.
+        - remove: remove another member, which must be dead, from the cluster.
+        - update-peer-url: change the local member's peer URLs in the member list to those in its settings, and restart etcd.
       type: string
-      enum: [restart, stop, start, reboot-lock, defragment, recover, rebuild, clear-alarm]
+      enum: [restart, stop, start, reboot-lock, defragment, recover, rebuild, clear-alarm, join, leave, remove, update-peer-url]
 
     OperationState:
       description: |
@@ -1309,6 +1313,7 @@ components:
         keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm, the number of past revisions to keep. Defaults to 0." }
         cluster: { type: string, maxLength: 500, description: "Required for rebuild. The cluster name as reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default." }
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
+        member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
 
     BackupRequest:
       type: object

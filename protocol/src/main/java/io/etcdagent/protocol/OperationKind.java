@@ -24,7 +24,19 @@ public enum OperationKind implements WireEnum {
     REBUILD,
 
     /** Clears the NOSPACE alarm by compacting, defragmenting each member in turn and disarming the alarm. */
-    CLEAR_ALARM;
+    CLEAR_ALARM,
+
+    /** Adds this host to an existing cluster as a new member. */
+    JOIN,
+
+    /** Removes the local member from the cluster, stops etcd and moves its data aside. */
+    LEAVE,
+
+    /** Removes another member, which must be dead, from the cluster. The local etcd keeps running. */
+    REMOVE,
+
+    /** Changes the local member's peer URLs in the member list to those in its settings, and restarts etcd. */
+    UPDATE_PEER_URL;
 
     /** Returns whether the operation remains in effect until a start ends it. */
     public boolean needsExplicitStart() {
@@ -33,7 +45,7 @@ public enum OperationKind implements WireEnum {
 
     /** Returns whether the operation never stops etcd, so that any downtime during it has another cause. */
     public boolean leavesEtcdRunning() {
-        return this == DEFRAGMENT || this == CLEAR_ALARM;
+        return this == DEFRAGMENT || this == CLEAR_ALARM || this == REMOVE;
     }
 
     /** Returns whether the operation creates a new local member. The old member may be down and its ID unknown. */
@@ -52,6 +64,10 @@ public enum OperationKind implements WireEnum {
             case RECOVER -> "Recovery";
             case REBUILD -> "Rebuild";
             case CLEAR_ALARM -> "Alarm clearing";
+            case JOIN -> "Join";
+            case LEAVE -> "Leave";
+            case REMOVE -> "Removal";
+            case UPDATE_PEER_URL -> "Peer URL update";
         };
     }
 
@@ -59,7 +75,8 @@ public enum OperationKind implements WireEnum {
     public String noChangeMessage() {
         return switch (this) {
             case RESTART, STOP, REBOOT_LOCK -> "Nothing was stopped.";
-            case START, DEFRAGMENT, CLEAR_ALARM, RECOVER, REBUILD -> "Nothing was changed.";
+            case START, DEFRAGMENT, CLEAR_ALARM, RECOVER, REBUILD, JOIN, LEAVE, REMOVE, UPDATE_PEER_URL ->
+                "Nothing was changed.";
         };
     }
 }

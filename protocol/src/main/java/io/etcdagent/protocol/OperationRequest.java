@@ -18,6 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
  * @param cluster the cluster name, which confirms a rebuild
  * @param backup the name or path of the backup to rebuild from. Defaults to the member's data
+ * @param member the name or hexadecimal ID of the member to remove, or of the member that a join replaces
  */
 @Json
 public record OperationRequest(
@@ -30,7 +31,8 @@ public record OperationRequest(
         @Nullable List<String> overrides,
         @Nullable Long keepRevisions,
         @Nullable String cluster,
-        @Nullable String backup) {
+        @Nullable String backup,
+        @Nullable String member) {
 
     /** The hook that reboots the host. */
     public static final String REBOOT = "reboot";
@@ -88,6 +90,10 @@ public record OperationRequest(
         return copy(builder -> builder.backup = value);
     }
 
+    public OperationRequest withMember(@Nullable String value) {
+        return copy(builder -> builder.member = value);
+    }
+
     private OperationRequest copy(Consumer<Builder> change) {
         Builder builder = Builder.from(this);
         change.accept(builder);
@@ -106,6 +112,7 @@ public record OperationRequest(
         private @Nullable Long keepRevisions;
         private @Nullable String cluster;
         private @Nullable String backup;
+        private @Nullable String member;
 
         Builder(OperationKind kind) {
             this.kind = kind;
@@ -122,12 +129,23 @@ public record OperationRequest(
             builder.keepRevisions = request.keepRevisions;
             builder.cluster = request.cluster;
             builder.backup = request.backup;
+            builder.member = request.member;
             return builder;
         }
 
         OperationRequest build() {
             return new OperationRequest(
-                    kind, reason, hook, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
+                    kind,
+                    reason,
+                    hook,
+                    settleSeconds,
+                    dryRun,
+                    allowOutage,
+                    overrides,
+                    keepRevisions,
+                    cluster,
+                    backup,
+                    member);
         }
     }
 }

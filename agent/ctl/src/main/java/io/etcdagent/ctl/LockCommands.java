@@ -170,6 +170,10 @@ final class LockCommands {
             case REBOOT_LOCK -> "may be down for a reboot";
             case RECOVER, REBUILD -> "is being replaced";
             case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not respond";
+            case JOIN -> "is joining the cluster";
+            case LEAVE -> "is leaving the cluster";
+            case REMOVE -> "is removing another member";
+            case UPDATE_PEER_URL -> "is being restarted with a new peer URL";
         };
         // The phase of a stop or a reboot lock does not advance while the member is down.
         String phase = disruption.kind().needsExplicitStart()

@@ -25,6 +25,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
@@ -104,7 +105,7 @@ final class OperationHistoryIT {
         Await.until(
                 "the record is removed", TIMEOUT, () -> agent.client().lock().disruption() == null);
         agent.awaitPendingWork("Cannot read the checkpoint " + checkpointFile);
-        for (OperationKind kind : OperationKind.values()) {
+        for (OperationKind kind : EnumSet.range(OperationKind.RESTART, OperationKind.CLEAR_ALARM)) {
             AgentProblemException refusal = assertThrows(AgentProblemException.class, () -> agent.submit(kind));
             assertTrue(
                     refusal.problem().detail().contains("mv " + checkpointFile),

@@ -243,6 +243,10 @@ public final class HealthApi implements AgentApi.Health {
             case RECOVER, REBUILD -> "The member is being replaced.";
             case CLEAR_ALARM -> "The NOSPACE alarm is being cleared.";
             case DEFRAGMENT -> "A defragmentation is in progress or being verified.";
+            case JOIN -> "The member is joining the cluster.";
+            case LEAVE -> "The member is leaving the cluster.";
+            case REMOVE -> "Another member is being removed.";
+            case UPDATE_PEER_URL -> "The member's peer URL is being updated.";
         };
     }
 }

@@ -61,6 +61,14 @@ final class RequestParser {
                 operation.kind() == OperationKind.REBUILD
                         || (operation.cluster() == null && operation.backup() == null),
                 "\"cluster\" and \"backup\" are only valid for rebuild.");
+        require(
+                operation.member() == null
+                        || operation.kind() == OperationKind.REMOVE
+                        || operation.kind() == OperationKind.JOIN,
+                "\"member\" is only valid for remove and join.");
+        require(
+                operation.member() != null || operation.kind() != OperationKind.REMOVE,
+                "\"member\" is required for remove.");
         return operation;
     }
 

@@ -6,7 +6,6 @@ import io.etcdagent.daemon.gates.StopGates;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import java.util.EnumMap;
-import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -15,7 +14,7 @@ import java.util.Set;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** The registry of procedures, with exactly one for each {@link OperationKind}. */
+/** The registry of procedures, with at most one for each {@link OperationKind}. */
 public final class Procedures {
 
     private final Map<OperationKind, Procedure> byKind = new EnumMap<>(OperationKind.class);
@@ -23,7 +22,7 @@ public final class Procedures {
     /**
      * Registers the built-in procedures (restart, stop, start and reboot lock) and the given ones.
      *
-     * @throws IllegalArgumentException if a kind has no procedure, or more than one
+     * @throws IllegalArgumentException if a kind has more than one procedure
      */
     public Procedures(
             LocalEtcd localEtcd,
@@ -59,9 +58,6 @@ public final class Procedures {
                 null,
                 run -> new StartOperation(run, localEtcd.unit(), observer, lifecycle)));
         additional.forEach(this::register);
-        if (!byKind.keySet().equals(EnumSet.allOf(OperationKind.class))) {
-            throw new IllegalArgumentException("Procedures are registered only for " + byKind.keySet());
-        }
     }
 
     private void register(Procedure procedure) {
@@ -74,7 +70,7 @@ public final class Procedures {
     }
 
     Procedure get(OperationKind kind) {
-        return Objects.requireNonNull(byKind.get(kind));
+        return Objects.requireNonNull(byKind.get(kind), () -> "No procedure is registered for " + kind);
     }
 
     /** Returns the procedure for a kind that replaces the local member. */

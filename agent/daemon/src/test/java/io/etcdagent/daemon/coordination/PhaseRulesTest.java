@@ -17,7 +17,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 class PhaseRulesTest {
 
     private static final Set<OperationKind> ONLINE_KINDS =
-            EnumSet.of(OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM);
+            EnumSet.of(OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM, OperationKind.REMOVE);
     private static final Set<OperationKind> EXPLICIT_START_KINDS =
             EnumSet.of(OperationKind.STOP, OperationKind.REBOOT_LOCK);
     private static final Set<OperationKind> REPLACEMENT_KINDS =
