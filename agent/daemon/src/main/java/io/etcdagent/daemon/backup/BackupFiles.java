@@ -202,9 +202,9 @@ public class BackupFiles {
     }
 
     /**
-     * Requests a restore rehearsal once a week by recording the key hash that {@code backup.d/rehearsal} must find in
-     * the restored backup. Hashing blocks writes on the member, so a failure, for example after a concurrent
-     * compaction, is retried only a day later.
+     * Requests a restore rehearsal once a week. The request contains the key-value hash that the rehearsal hook must
+     * find in the restored backup. Hashing blocks writes on the member, so after a failure, such as a concurrent
+     * compaction, the next attempt is a day later.
      */
     private void requestRehearsal(Backup backup, EtcdConnection member, long compactRevision) {
         AtomicFile request = new AtomicFile(directory.resolve("rehearsal"));
@@ -218,8 +218,8 @@ public class BackupFiles {
             if (!Files.exists(request.path())) {
                 request.write("");
             }
-            // Schedule the retry first, so that it applies to any failure below. Keep the previous request, because it
-            // may not have run yet.
+            // Backdate the file first, so that any failure below leads to a retry in a day. Keep its content, because
+            // the previous rehearsal may not have run yet.
             Files.setLastModifiedTime(
                     request.path(),
                     FileTime.from(backup.startedAt().minus(REHEARSAL_INTERVAL).plus(REHEARSAL_RETRY_DELAY)));
@@ -327,7 +327,7 @@ public class BackupFiles {
         }
     }
 
-    /** Verifies the checksum and the structure of the file, like {@code db check}. */
+    /** Verifies the checksum and the structure of the file, like {@code etcd-agentctl db check}. */
     private static MvccStore.Info verify(Path file) throws IOException, SnapshotException {
         try {
             BoltCheck.CheckResult check = MvccStore.read(file, MvccStore::check).value();

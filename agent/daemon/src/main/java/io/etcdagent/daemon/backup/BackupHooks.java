@@ -35,10 +35,10 @@ public final class BackupHooks {
     private static final Duration IDLE_INTERVAL = Duration.ofHours(1);
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
-    /** Matches the backup copies that editors and package managers create. */
+    /** Matches the leftover files of editors and package managers, such as {@code foo~} and {@code foo.dpkg-old}. */
     private static final Pattern IGNORED_NAMES = Pattern.compile("~$|\\.(dpkg|ucf)-[a-z]+$|\\.rpm[a-z]+$");
 
-    /** Exceeds the 20 seconds that the unit allows between SIGTERM and SIGKILL. */
+    /** Longer than the 20 seconds that the hook's systemd unit allows between SIGTERM and SIGKILL. */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     private final Path directory;
@@ -69,7 +69,7 @@ public final class BackupHooks {
 
     /** Checks the running hook or starts the next one, and returns the delay until the next call. */
     Duration poll() {
-        // With an empty name, an error message refers to the directory itself.
+        // If no hook is running, the name is empty and the error message below names the directory instead.
         String name = running == null ? "" : running.name();
         try {
             if (running != null) {

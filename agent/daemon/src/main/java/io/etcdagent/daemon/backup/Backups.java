@@ -92,13 +92,16 @@ public final class Backups implements AutoCloseable {
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
     private static final Duration SCAN_INTERVAL = Duration.ofMinutes(1);
 
-    /** The delay before claiming a backup, per {@linkplain #rank rank}. */
+    /** The delay before claiming a backup. Multiplied by the member's {@linkplain #rank rank}. */
     private static final Duration RANK_DELAY = Duration.ofSeconds(5);
 
     /** The delay before retrying a failed backup, during which another agent can take over. */
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
-    /** Longer than any snapshot and its verification. An agent that exceeds it is blocked on a hung disk. */
+    /**
+     * Longer than any snapshot and its verification take. An agent that holds a claim for longer is presumably blocked
+     * on a hung disk.
+     */
     private static final Duration MAX_CLAIM_AGE = Duration.ofHours(3);
 
     /**
@@ -135,7 +138,7 @@ public final class Backups implements AutoCloseable {
     /** Set while the latest backup on this node has a lower revision than an older one. */
     private volatile @Nullable String revisionWarning;
 
-    /** The latest request. While it is running, only the loop thread modifies it. */
+    /** The latest on-demand backup or verification. While it is running, only the loop thread modifies this field. */
     private volatile @Nullable BackupTask task;
 
     private volatile boolean verifyRequested;
@@ -364,7 +367,7 @@ public final class Backups implements AutoCloseable {
                             .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
                             .put(keys.backupClaim(), value, lease.get()),
                     CALL_TIMEOUT);
-            // Always read the key: the condition also fails if a retry of this call has already succeeded.
+            // Read the key regardless of the result: if the call was retried, the first attempt may have created it.
             return etcd.get(keys.backupClaim(), CALL_TIMEOUT)
                     .filter(claim -> claim.value().equals(value));
         } catch (EtcdException e) {

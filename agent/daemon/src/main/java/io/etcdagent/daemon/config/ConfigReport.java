@@ -144,7 +144,10 @@ public record ConfigReport(
         return !values.isSet(Setting.ENDPOINT) && discoveryResult.isProvisional();
     }
 
-    /** Returns whether the connection settings differ from those discovered later, so that the agent must restart. */
+    /**
+     * Returns whether a more recently discovered configuration has different connection settings, in which case the
+     * agent must restart.
+     */
     public boolean isOutdatedBy(AgentConfig latestConfig) {
         if (config.isEmpty()) {
             return true;

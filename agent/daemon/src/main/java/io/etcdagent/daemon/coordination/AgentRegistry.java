@@ -29,7 +29,10 @@ public final class AgentRegistry implements AutoCloseable {
     /** The poll interval while the local member is unknown, which is usually only at startup. */
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(500);
 
-    /** Bounds the time to notice a replaced member. A new rollout waits longer than this for missing agents. */
+    /**
+     * Limits how long it takes to detect that the local member was replaced. Must be shorter than the time for which a
+     * new rollout waits for missing agents.
+     */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(3);
 
     private final SharedState etcd;

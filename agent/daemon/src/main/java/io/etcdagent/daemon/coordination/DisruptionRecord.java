@@ -55,7 +55,7 @@ public final class DisruptionRecord {
 
         /** Returns a one-line description that names the member, the operation and the requester. */
         public String describe() {
-            // A stop or a reboot lock rests in phase hook without running one.
+            // A stop or a reboot lock stays in the hook phase without running a hook, so the phase would be misleading.
             String phaseText = kind.needsExplicitStart() && phase == Phase.HOOK ? "" : ", phase " + phase.wireName();
             return memberName + " (" + memberId + ") on " + host + " " + describeState() + " (since " + since
                     + ", operation " + operation + phaseText + ", requested by " + requestedBy

@@ -56,7 +56,7 @@ public final class PhaseRules {
         return (kind.leavesEtcdRunning() ? MAINTENANCE_REACHED : STOP_REACHED).contains(phase);
     }
 
-    /** Returns whether the phase follows the stop phase. */
+    /** Returns whether the phase comes after {@link Phase#STOP}. */
     public static boolean isAfterStop(Phase phase) {
         return phase != STOP && STOP_REACHED.contains(phase);
     }

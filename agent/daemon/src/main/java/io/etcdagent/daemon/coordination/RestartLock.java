@@ -204,8 +204,8 @@ public final class RestartLock {
         private final Time.Signal closing = time.signal();
         private volatile boolean closed;
 
-        // Written by the keep-alive thread. Invariant: validUntilNanos never exceeds the send time of a confirmed
-        // keep-alive, plus the TTL, minus a margin.
+        // Written by the keep-alive thread. Invariant: validUntilNanos <= send time of the last acknowledged keep-alive
+        // + TTL - safety margin.
         private volatile long validUntilNanos;
         private volatile boolean leaseExpired;
 

@@ -55,7 +55,9 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     /** The minimum delay between watches, which prevents a busy loop if the cluster ends every watch immediately. */
     private static final Duration INITIAL_BACKOFF = Duration.ofMillis(300);
 
-    /** Bounds staleness, because a partitioned member keeps its watches open for a while without sending events. */
+    /**
+     * Limits how stale an entry can be. A partitioned member keeps its watches open for a while without sending events.
+     */
     private static final Duration CACHE_TTL = Duration.ofMinutes(1);
 
     private interface Loader {
@@ -227,7 +229,10 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         return new CachedDisruption(latest.state(), age, latest.failure());
     }
 
-    /** Logs each record once. Its phases are logged by the agent that runs the operation. */
+    /**
+     * Logs when a disruption record appears or is cleared. Phase changes are logged by the agent that runs the
+     * operation.
+     */
     private static void logChange(State previous, State current) {
         if (logKey(current).equals(logKey(previous))) {
             return;

@@ -9,8 +9,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks the IDs of the rollouts that have ended. They are stored outside etcd, because restoring a snapshot would
- * revive a rollout in its earlier state. Not thread-safe.
+ * Tracks the IDs of the rollouts that have ended. The IDs are stored outside etcd, because restoring a snapshot can
+ * make an ended rollout appear active again. Not thread-safe.
  */
 public final class EndedRollouts {
 

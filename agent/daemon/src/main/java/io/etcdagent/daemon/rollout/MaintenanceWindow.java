@@ -68,8 +68,8 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
     }
 
     /**
-     * Returns the time zone of this host as systemd determines it (localtime(5)). The JDK would prefer TZ and other
-     * files.
+     * Returns the time zone of this host from {@code /etc/localtime}, as systemd does. The JDK's default zone is not
+     * used, because it gives precedence to {@code TZ} and to other files.
      */
     private static String hostZone(Path localtimeFile) {
         try {

@@ -204,11 +204,11 @@ public record Rollout(
     }
 
     /**
-     * Reconciles the rollout with the member list. Removed members are skipped, new members are excluded, and both get
-     * a note.
+     * Reconciles the rollout with the member list. Removed members are skipped and new members are excluded. Each such
+     * change is recorded in the rollout's notes.
      *
-     * @param memberList the member list, read through a quorum after this rollout was read. An older list could lack a
-     *     member that has just joined
+     * @param memberList the member list, from a linearizable read made after this rollout was read. An older list could
+     *     lack a member that has just joined
      */
     Rollout reconcile(MemberList memberList, String now) {
         List<String> notes = new ArrayList<>(view.notes());

@@ -60,7 +60,7 @@ public final class RolloutStore {
         return current(etcd);
     }
 
-    /** Returns the latest rollout from the cache, which makes almost no calls to etcd while nothing changes. */
+    /** Returns the latest rollout from the cache. This rarely calls etcd unless the rollout has changed. */
     Optional<Rollout> currentCached() throws CoordinationException {
         return current(cache);
     }

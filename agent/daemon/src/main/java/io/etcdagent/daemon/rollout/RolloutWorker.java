@@ -57,7 +57,7 @@ final class RolloutWorker {
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(2);
 
-    /** A crashing Go program prints about 200 lines after the cause. */
+    /** Large enough to include the cause of a crash, which Go follows with about 200 lines of stack traces. */
     private static final int MAX_LOG_LINES = 500;
 
     private final RolloutStore store;
@@ -80,7 +80,7 @@ final class RolloutWorker {
     /** Whether this worker canceled that operation because the rollout was suspended. */
     private boolean canceled;
 
-    /** The deadline for the work that a previous agent process left pending. */
+    /** The deadline for finishing the work that a previous agent process left pending. */
     private @Nullable Deadline pendingWorkDeadline;
 
     /**

@@ -49,7 +49,7 @@ public final class Rollouts implements AutoCloseable {
     /** The poll interval until the local member is identified. Nothing can be read from etcd before that. */
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(300);
 
-    /** A write fails if an agent concurrently reports the progress of its member. */
+    /** Writes are retried because they conflict with the progress updates of other agents. */
     private static final int MAX_WRITE_ATTEMPTS = 10;
 
     private final RolloutStore store;
@@ -302,7 +302,9 @@ public final class Rollouts implements AutoCloseable {
         return local.isPresent() ? POLL_INTERVAL : STARTUP_POLL_INTERVAL;
     }
 
-    /** Acts on the current state rather than on events, so that a missed event costs only one poll interval. */
+    /**
+     * Acts on the current state rather than on events, so that a missed event only causes a delay of one poll interval.
+     */
     private void process(Optional<Rollout> current, Optional<LocalNode> local) throws CoordinationException {
         if (current.isEmpty()) {
             subscribers.clear();

@@ -28,7 +28,7 @@ class BackupsTest {
 
     private static final OptionalInt INELIGIBLE = OptionalInt.empty();
 
-    /** Returns the ranks of m1, m2 and m3 after a backup by the given member, or after no backup if it is 0. */
+    /** Returns the ranks of m1, m2 and m3, given the member that created the last backup (0 for none). */
     private static List<OptionalInt> ranks(ClusterFixture cluster, int lastMember) {
         Optional<String> lastMemberId =
                 lastMember > 0 ? Optional.of(id(lastMember).hex()) : Optional.empty();
@@ -69,7 +69,7 @@ class BackupsTest {
         }
     }
 
-    /** Otherwise a client would mistake the result of the other request for its own. */
+    /** If the two requests were merged, a client would receive the result of a request that it did not make. */
     @Test
     void submit_otherRequestTypeRunning_isRefused() throws Exception {
         for (boolean verify : new boolean[] {true, false}) {

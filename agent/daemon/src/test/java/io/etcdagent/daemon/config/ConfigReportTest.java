@@ -121,7 +121,7 @@ class ConfigReportTest {
         assertEquals(List.of(), report().problems());
     }
 
-    /** Some setups, such as that of apache/apisix, have one CA for servers and another one for clients. */
+    /** Some deployments use separate CAs for server and client certificates. */
     @Test
     void member_certificateNotSignedByCa_isBlocking() {
         environment.clear();

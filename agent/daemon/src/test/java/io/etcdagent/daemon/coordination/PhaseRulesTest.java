@@ -23,7 +23,11 @@ class PhaseRulesTest {
     private static final Set<OperationKind> REPLACEMENT_KINDS =
             EnumSet.of(OperationKind.RECOVER, OperationKind.REBUILD);
 
-    /** The columns are maintenance, timer, stop, after stop, explicit start, committed replacement and start. */
+    /**
+     * The columns give the expected results of mayHaveAffectedEtcd (for operations that leave etcd running),
+     * mayHaveArmedTimer, mayHaveStoppedEtcd, isAfterStop, needsExplicitStart, isCommittedReplacement and
+     * hasReachedStart.
+     */
     private static final String TABLE = """
             QUEUE        - - - - - - -
             CHECK        - - - - - - -
@@ -32,7 +36,7 @@ class PhaseRulesTest {
             RECORD       - - - - - - -
             COMPACT      x - - - - - -
             DEFRAGMENT   x - - - - - -
-            RESCUE_TIMER    x x - - - - -
+            RESCUE_TIMER x x - - - - -
             STOP         x x x - x - -
             HOOK         x x x x x - -
             REMOVE       x x x x - x -

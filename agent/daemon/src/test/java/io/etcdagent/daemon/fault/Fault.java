@@ -13,7 +13,7 @@ enum Fault {
 
     /** The agent is killed and its lease expires, so only the disruption record blocks other restarts. */
     AGENT_KILLED {
-        /** A restarted agent does not resume the restart. It only starts etcd if that is down. */
+        /** A restarted agent does not resume the operation. It only starts etcd if etcd is down. */
         @Override
         Expectation expectation(InjectionPoint point) {
             return switch (point.stage()) {
@@ -143,7 +143,7 @@ enum Fault {
             return point.stage() != InjectionPoint.Stage.DOWN;
         }
 
-        /** After a crash there may be nothing left to stop. */
+        /** If etcd crashes after the recheck, the agent may find it already stopped. */
         @Override
         Expectation expectation(InjectionPoint point) {
             return switch (point.stage()) {

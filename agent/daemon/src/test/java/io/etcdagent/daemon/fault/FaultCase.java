@@ -13,10 +13,13 @@ import java.util.Set;
  */
 record FaultCase(Fault fault, InjectionPoint point, boolean leader) {
 
-    /** Kept small, because the simulation covers many more combinations. */
+    /** The number of random cases per run. Kept small, because the simulation covers many more combinations. */
     private static final int RANDOM_CASE_COUNT = 2;
 
-    /** The most dangerous point for each fault, unless another integration or host test already covers it. */
+    /**
+     * The cases that always run: each fault at its most dangerous points, except where another integration or host test
+     * covers them.
+     */
     private static final Set<String> FIXED_CASES = Set.of(
             "move-leader.after/leader-moved/leader",
             "record.after/agent-frozen-peer-down",

@@ -19,8 +19,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Three members whose agents have fault points and connect through breakable links. Cluster state is always read from
- * etcd directly, never through an agent.
+ * A three-member cluster whose agents support fault injection and connect through links that tests can cut. Cluster
+ * state is always read from etcd directly, never through an agent.
  */
 final class FaultCluster implements AutoCloseable {
 
@@ -37,7 +37,7 @@ final class FaultCluster implements AutoCloseable {
     private final EtcdFailover etcd;
 
     FaultCluster() {
-        // Operations request their own health checks, and three agents that check every second saturate a CPU.
+        // Use a long health interval to save CPU. Operations request their own health checks anyway.
         AgentProgram program =
                 new AgentProgram(FaultInjectingAgent.class.getName(), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
         agents = TestAgents.start(AgentsSetup.of(3).withLinks().withProgram(program));

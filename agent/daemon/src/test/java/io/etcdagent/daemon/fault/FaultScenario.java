@@ -48,7 +48,10 @@ final class FaultScenario {
         this.operation = submitAndAwaitPoint();
     }
 
-    /** Retries the request, because on a busy machine the agent may refuse it before it reaches the point. */
+    /**
+     * Submits the restart and waits until it reaches the injection point. Retries, because on a busy machine the agent
+     * may refuse the restart before that point.
+     */
     private SubmittedOperation submitAndAwaitPoint() {
         points().arm(faultCase.point().id());
         OperationRequest request = restart(faultCase.point() == InjectionPoint.HOOK_AFTER ? FaultCluster.HOOK : null);

@@ -225,7 +225,7 @@ final class RolloutTest {
         assertSame(resumed, resumed.transitionTo(RolloutState.RUNNING, "uid 1", "", "later"));
     }
 
-    /** Happens when a client retries a resume whose response was lost. */
+    /** This occurs when a client retries a resume request after the response was lost. */
     @Test
     void requirePausedSince_pausedAgain_isRefused() throws Exception {
         Rollout paused = withMemberState(initial, M2, FAILED, 2).conclude("first");

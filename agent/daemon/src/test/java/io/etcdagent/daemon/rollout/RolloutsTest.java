@@ -32,7 +32,7 @@ final class RolloutsTest {
         assertEquals(Optional.of(INITIAL), subscribers.latest());
     }
 
-    /** Happens when an operator deletes the agents' keys from etcd. */
+    /** The state is cleared when an operator deletes the agents' keys from etcd. */
     @Test
     void clear_discardsLatestState() {
         subscribers.publish(STARTED);

@@ -47,7 +47,7 @@ class AgentSimulationTest {
     /** The maximum age of the health check on which an agent bases a stop. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
-    /** WatchdogSec= of etcd-agent.service. */
+    /** The {@code WatchdogSec=} setting of etcd-agent.service. */
     private static final Duration WATCHDOG_TIMEOUT = Duration.ofSeconds(60);
 
     /** Exceeds every timeout of the agents: the rescue timer, verification, and a stalled rollout. */
@@ -76,7 +76,10 @@ class AgentSimulationTest {
         /** Whether a stop of this member has ever been requested. */
         private boolean stopRequested;
 
-        /** Whether a harmful start was ever injected, in which case the member may stay down until it is repaired. */
+        /**
+         * Whether a blocking preflight finding was ever injected. If so, the member may stay down until an operator
+         * fixes the cause.
+         */
         private boolean hadHarmfulStart;
 
         private Host(Scheduler scheduler, SimulatedEtcd etcd, String name) {
@@ -251,19 +254,19 @@ class AgentSimulationTest {
         /** Whether agents are randomly frozen just before they stop etcd. */
         private boolean injectFreezes = true;
 
-        /** Set when an agent requests a stop that violates S2. */
+        /** Describes a stop that an agent requested without first verifying its peers, or null if there was none. */
         private @Nullable String stopViolation;
 
         private Cluster(Scheduler scheduler) {
             this.scheduler = scheduler;
             this.random = scheduler.random();
             this.etcd = new SimulatedEtcd(scheduler, HOSTS);
-            scheduler.addInvariant("S1: at most one member is stopped at a time", this::isAtMostOneStopped);
+            scheduler.addInvariant("at most one member is stopped at a time", this::isAtMostOneStopped);
             scheduler.addInvariant(
-                    "S2: a member is stopped only after its peers were verified", () -> stopViolation == null);
-            scheduler.addInvariant("S3: no member is left down", this::isEveryStartGuaranteed);
+                    "a member is stopped only after its peers were verified", () -> stopViolation == null);
+            scheduler.addInvariant("no member is left down", this::isEveryStartGuaranteed);
             scheduler.addInvariant(
-                    "S6: no agent performs a harmful start",
+                    "no agent starts etcd despite a blocking preflight finding",
                     () -> hosts.stream().noneMatch(host -> host.unit.wasStartedHarmfully()));
             for (String name : HOSTS) {
                 Host host = new Host(scheduler, etcd, name);
@@ -310,9 +313,9 @@ class AgentSimulationTest {
         }
 
         /**
-         * Verifies S2 when an agent requests a stop. Every peer must have served a linearizable read recently, after
-         * the agent created its disruption record and after its last checkpoint. What happens after those reads is
-         * beyond the agent's control.
+         * Checks that an agent has verified its peers before it requests a stop. Every peer must have served a
+         * linearizable read recently, after the agent created its disruption record and after its last checkpoint. What
+         * happens after those reads is beyond the agent's control.
          */
         private void checkStop(Host host) {
             Optional<KeyValue> record = findRecord(host);
@@ -535,8 +538,8 @@ class AgentSimulationTest {
                     .anyMatch(key -> parseRollout(key).state() == RolloutState.RUNNING);
         }
 
-        /** Returns the host whose agent has just claimed its turn in the rollout. */
-        private Optional<Host> findHostAtStartOfTurn() {
+        /** Returns the host whose agent has just started its rollout step. */
+        private Optional<Host> findHostStartingStep() {
             return etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).stream()
                     .filter(key -> key.value().contains("\"Starting.\""))
                     .flatMap(key -> parseRollout(key).members().stream())
@@ -584,7 +587,7 @@ class AgentSimulationTest {
         Scheduler.runMany(2_000, AgentSimulationTest::randomFaultsScenario);
     }
 
-    /** Restarts one member, and injects a fault around its stop that the random scenario rarely produces. */
+    /** Restarts one member and, during its stop, injects a fault that the random scenario rarely produces. */
     static void rareFaultsScenario(Scheduler scheduler) {
         Cluster cluster = new Cluster(scheduler);
         cluster.injectFreezes = false;
@@ -608,7 +611,7 @@ class AgentSimulationTest {
                 host.disk.wipe();
                 host.crash(Duration.ofSeconds(1));
             }
-            // The alarm stays active until all members are healthy.
+            // The alarm is never cleared, so the restart must complete in spite of it.
             default -> cluster.etcd.raise(new Alarm(MemberId.NONE, "NOSPACE"));
         }
         await(
@@ -620,8 +623,9 @@ class AgentSimulationTest {
     }
 
     /**
-     * Makes a member's next start harmful, either before its restart or during the stop, and may crash its agent. The
-     * member must stay up, or stay down with its record, until the operator fixes the cause and starts it.
+     * Injects a blocking preflight finding (force-new-cluster), either before a restart or during its stop, and may
+     * crash the agent. In the first case the member must stay up. In the second it must stay down and keep its
+     * disruption record until the operator fixes the cause and starts it.
      */
     static void harmfulStartScenario(Scheduler scheduler) {
         Cluster cluster = new Cluster(scheduler);
@@ -675,23 +679,23 @@ class AgentSimulationTest {
     }
 
     @Test
-    void restart_rareFaults_memberComesBack() {
+    void restart_rareFaults_memberRecovers() {
         Scheduler.runMany(20, AgentSimulationTest::rareFaultsScenario);
     }
 
-    /** The agent crashes before the stop, and every systemctl call of its successor fails. */
+    /** The agent crashes before the stop, and every systemctl call fails after it has restarted. */
     @Test
-    void rollout_agentCannotResumeTurn_pauses() {
+    void rollout_agentCannotResumeStep_pauses() {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.injectFreezes = false;
-            while (cluster.findHostAtStartOfTurn().isEmpty()) {
+            while (cluster.findHostStartingStep().isEmpty()) {
                 scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
                 cluster.hosts.get(0).startRollout(cluster.hosts, Optional.empty());
                 scheduler.waitUntil(
-                        () -> cluster.findHostAtStartOfTurn().isPresent(), Duration.ofSeconds(20), "await first turn");
+                        () -> cluster.findHostStartingStep().isPresent(), Duration.ofSeconds(20), "await first step");
             }
-            Host first = cluster.findHostAtStartOfTurn().orElseThrow();
+            Host first = cluster.findHostStartingStep().orElseThrow();
             first.unit.failNextCalls(Integer.MAX_VALUE);
             first.crash(Duration.ofSeconds(1));
             long deadline = scheduler.deadlineAfter(Duration.ofMinutes(20));
@@ -704,7 +708,7 @@ class AgentSimulationTest {
         });
     }
 
-    /** The settle time of six minutes exceeds the verify timeout of five, and the agent crashes while settling. */
+    /** The settle time (6 min) exceeds the verify timeout (5 min), and the agent crashes during the settle time. */
     @Test
     void rollout_longSettleTimeAndAgentCrash_succeeds() {
         Scheduler.runMany(5, scheduler -> {

@@ -182,7 +182,7 @@ class BackupSimulationTest {
     }
 
     @Test
-    void backup_fullDisk_isLeftToOtherHosts() {
+    void backup_fullDisk_runsOnAnotherHost() {
         assertOneBackupPerInterval(cluster -> {
             Host activeHost = cluster.activeHost().orElseThrow();
             cluster.hosts.forEach(host -> host.diskFull =

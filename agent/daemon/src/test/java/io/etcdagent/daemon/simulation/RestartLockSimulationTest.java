@@ -106,7 +106,7 @@ class RestartLockSimulationTest {
                 newClaim.await(new WaitForever());
                 claim = Optional.of(newClaim);
                 try {
-                    // The record must also exclude an agent that does not read it first.
+                    // The record must provide mutual exclusion even if an agent does not check for it first.
                     boolean checksRecord = scheduler.random().nextBoolean();
                     while (checksRecord && record.read().isPresent() && !newClaim.isLost()) {
                         scheduler.sleep(Duration.ofSeconds(1), "await record removal");

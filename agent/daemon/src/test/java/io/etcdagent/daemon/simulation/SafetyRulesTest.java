@@ -26,12 +26,13 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Mutation test of the simulation: removes safety rules from the shipped code one at a time, and verifies that the
- * simulation detects each removal. Rules that are backed up by a redundant rule are not listed and have their own
- * tests.
+ * Mutation test of the simulation: removes safety rules from the production code one at a time, and verifies that the
+ * simulation detects each removal. A rule is not listed if a second, redundant rule would mask its removal. Such rules
+ * have their own tests.
  *
- * <p>Every test run checks that the mutations still apply and compile. Simulating them takes minutes, and requires
- * {@code -Dsimulation.rules=all} (as in {@code packaging/test.sh --all}) or a substring of the rule names.
+ * <p>Every test run checks that the mutations still apply and compile. Simulating them takes minutes, so it runs only
+ * if {@code -Dsimulation.rules} is set to {@code all} (as in {@code packaging/test.sh --all}) or to part of a rule
+ * name.
  */
 class SafetyRulesTest {
 

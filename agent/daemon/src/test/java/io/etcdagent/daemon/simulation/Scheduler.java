@@ -52,7 +52,7 @@ final class Scheduler {
             this.seed = seed;
         }
 
-        /** Overridden to be non-null. */
+        /** Returns the message, which is never null. */
         @Override
         public String getMessage() {
             return Objects.requireNonNull(super.getMessage());
@@ -70,7 +70,7 @@ final class Scheduler {
 
     static final Duration FOREVER = Duration.ofNanos(Long.MAX_VALUE);
 
-    /** Each step advances the clock, so that busy-waiting on it terminates. */
+    /** Each step advances the clock, so that a loop that polls the clock eventually terminates. */
     private static final long NANOS_PER_STEP = 1_000;
 
     private static final int MAX_STEPS = 300_000;
@@ -89,7 +89,7 @@ final class Scheduler {
     /** The full trace is kept when a single seed is run. */
     private static final int MAX_TRACE_STEPS = FIXED_SEED == null ? 1_000 : MAX_STEPS;
 
-    /** In real time. A step that takes this long is blocked outside the simulation. */
+    /** Measured in real time. A step that takes this long is assumed to be blocked outside the simulation. */
     private static final long STUCK_TIMEOUT_SECONDS = 20;
 
     /** Reused across runs, because starting a thread costs more than its work in a run. */
@@ -331,7 +331,10 @@ final class Scheduler {
         waitUntil(() -> false, duration, description);
     }
 
-    /** Waits for a number of steps instead of a duration, so that a fault hits active work rather than a long wait. */
+    /**
+     * Waits for a number of steps instead of a duration, so that the next fault is likely to occur while agents are
+     * busy rather than idle.
+     */
     void sleepSteps(int count) {
         int targetStep = steps.get() + count;
         waitUntil(() -> steps.get() >= targetStep, FOREVER, "sleep for", count, "steps");
@@ -434,7 +437,7 @@ final class Scheduler {
         stopped = true;
     }
 
-    /** Expensive, because it brings the JVM to a safepoint. */
+    /** Returns whether the current thread holds a monitor. This is expensive, because it requires a JVM safepoint. */
     private static boolean holdsMonitor() {
         long[] threadIds = {Thread.currentThread().getId()};
         return ManagementFactory.getThreadMXBean()

@@ -41,8 +41,8 @@ import java.util.Optional;
 import java.util.OptionalLong;
 
 /**
- * One agent process: the shipped {@link AgentCore} on a simulated host. The API, log parsing and rollback detection are
- * not simulated.
+ * One agent process: the production {@link AgentCore} on a simulated host. The API, log parsing and rollback detection
+ * are not simulated.
  */
 final class SimulatedAgent {
 

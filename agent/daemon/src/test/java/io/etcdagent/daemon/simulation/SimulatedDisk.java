@@ -40,7 +40,10 @@ final class SimulatedDisk implements OperationStore {
         return storedCheckpoint;
     }
 
-    /** Returns whether the checkpoint tells a restarted agent that etcd may have been stopped. */
+    /**
+     * Returns whether the stored checkpoint is in the stop phase, from which a restarted agent concludes that etcd may
+     * have been stopped.
+     */
     boolean isInStopPhase() {
         return storedCheckpoint
                 .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOP)

@@ -337,7 +337,7 @@ final class SimulatedEtcd {
         scheduler.record(newLeader.host + " elected leader");
         term++;
         index++;
-        // A new leader resets every lease to its full TTL (lease/lessor.go, Promote).
+        // As in etcd's Lessor.Promote, a new leader resets every lease to its full TTL.
         leases.replaceAll((id, lease) -> newLease(lease.timeToLive(), ELECTION_TIMEOUT));
     }
 

@@ -54,7 +54,7 @@ class SimulatedEtcdIT {
         }
 
         private LeaseId lease(int number) {
-            return number < leases.size() ? leases.get(number) : new LeaseId(4711);
+            return number < leases.size() ? leases.get(number) : new LeaseId(12345);
         }
 
         /** Formats a key with relative revisions and the index of its lease. */
@@ -135,7 +135,7 @@ class SimulatedEtcdIT {
                         .collect(Collectors.joining(" "));
             case 4 ->
                 target -> {
-                    // Longer than this test takes, so that no lease expires in only one of the two.
+                    // Longer than this test takes, so that a lease cannot expire in one etcd but not in the other.
                     target.leases.add(target.etcd.grantLease(Duration.ofMinutes(10), TIMEOUT));
                     return "granted";
                 };

@@ -17,7 +17,7 @@ import java.util.function.LongPredicate;
 /** The committed key-value state of a simulated cluster, with etcd's revision semantics. */
 final class SimulatedKeyStore {
 
-    /** Thrown when etcd rejects a request without changing anything. Messages are from api/v3rpc/rpctypes/error.go. */
+    /** Thrown when etcd rejects a request without changing anything. The messages match those of a real etcd. */
     static final class RejectedException extends Exception {
         private static final long serialVersionUID = 1;
 

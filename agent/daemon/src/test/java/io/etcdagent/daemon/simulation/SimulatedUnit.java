@@ -271,7 +271,7 @@ final class SimulatedUnit extends FakeUnit {
             scheduler.schedule(RESCUE_DELAY, () -> {
                 if (armed && generation == armCount) {
                     armed = false;
-                    // ExecCondition= of etcd-agent-rescue.service.
+                    // Models the ExecCondition= of etcd-agent-rescue.service, which runs the preflight.
                     if (!isStartHarmful()) {
                         scheduler.record("the rescue timer starts etcd on " + node.host());
                         startWhenStopped();

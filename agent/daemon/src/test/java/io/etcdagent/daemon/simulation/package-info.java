@@ -10,7 +10,7 @@
  * <p><b>Faults.</b> {@link SimulatedTime} crashes and freezes processes. {@link SimulatedEtcd} kills members,
  * partitions the network, expires leases and loses responses. {@link SimulatedUnit} fails systemctl calls. Invariants
  * are registered with {@link Scheduler#addInvariant}. {@code RestartLockSimulationTest} is the simplest example. {@code
- * AgentSimulationTest} runs the shipped {@code AgentCore} ({@link SimulatedAgent}).
+ * AgentSimulationTest} runs the production {@code AgentCore} ({@link SimulatedAgent}).
  *
  * <p><b>Reproducing a failure.</b> A failure reports its seed and a trace that includes the agents' log. Rerun the test
  * with {@code -Dsimulation.seed=SEED}, which also disables the real-time limit for debugging. {@code
@@ -18,7 +18,7 @@
  * System.nanoTime}, random IDs, or the iteration order of {@code Set.of}, {@code Map.of} and identity-hashed
  * collections, which varies between JVMs.
  *
- * <p><b>Coverage.</b> {@code SafetyRulesTest} removes safety rules from the shipped code one at a time, and verifies
+ * <p><b>Coverage.</b> {@code SafetyRulesTest} removes safety rules from the production code one at a time, and verifies
  * that the simulation detects each removal.
  *
  * <p><b>Constraints.</b> All threads must be started through {@code Time}, and all waits must use its signals. A thread

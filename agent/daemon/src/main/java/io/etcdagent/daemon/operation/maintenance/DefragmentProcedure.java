@@ -17,7 +17,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 
-/** Plugs {@link DefragmentOperation} into the engine. */
+/** The {@link Procedure} that creates a {@link DefragmentOperation} for each request. */
 public final class DefragmentProcedure implements Procedure {
 
     private final LocalEtcd localEtcd;

@@ -152,12 +152,14 @@ final class NospaceOperation extends Operation {
                         + (defragmentedCount == 1 ? " member was" : " members were") + " defragmented.");
     }
 
-    /** Returns the notice for a failure while a member is being defragmented, when the count is not final. */
+    /**
+     * Returns the notice for a failure during a defragmentation, when the number of defragmented members is uncertain.
+     */
     private static Notice notClearedNotice(String cause) {
         return Notice.of("The alarm was not cleared.").withDetail(cause).withDetail("The history was compacted.");
     }
 
-    /** Like {@link OperationRun#enterPhase}, but a failure does not claim that nothing was changed. */
+    /** Like {@link OperationRun#enterPhase}, but on failure reports that the history has already been compacted. */
     private void enterPhaseAfterCompaction(Phase phase, String message) throws OperationAbortedException {
         try {
             run.enterPhase(phase, message);
@@ -381,9 +383,9 @@ final class NospaceOperation extends Operation {
     }
 
     /**
-     * Returns whether to skip a member, and reports why. Skipping members that are already defragmented makes
-     * concurrent operations on two nodes converge on the same member. Members without enough disk space are skipped
-     * too: each agent can measure its own disk, so repeating the command on that member's host always makes progress.
+     * Returns whether to skip a member, and reports why. Members that are already defragmented are skipped, so that
+     * concurrent operations on two nodes choose the same member next. Members that may lack disk space are skipped too.
+     * The operator can then repeat the command on that member's host, whose agent measures the disk directly.
      */
     private boolean shouldSkip(MemberObservation member, GateView diskSpace) {
         MemberStatus status = member.status().orElseThrow();
@@ -421,8 +423,8 @@ final class NospaceOperation extends Operation {
 
     /**
      * Waits until the member has finished compacting in the background, because defragmenting earlier would leave its
-     * file too large. The size in use can be overstated until the next write, so this only waits for it to stop
-     * changing.
+     * file too large. etcd may report too high a {@code dbSizeInUse} until the next write, so this waits for the value
+     * to stop changing rather than to reach a target.
      */
     private void awaitCompacted(EtcdConnection member) throws EtcdException, InterruptedException {
         AtomicLong previousInUse = new AtomicLong(-1);

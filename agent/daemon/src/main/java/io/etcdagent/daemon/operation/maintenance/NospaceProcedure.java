@@ -18,7 +18,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
 
-/** Plugs {@link NospaceOperation} into the engine. */
+/** The {@link Procedure} that creates a {@link NospaceOperation} for each request. */
 public final class NospaceProcedure implements Procedure {
 
     private final LocalEtcd localEtcd;

@@ -13,7 +13,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class DefragmentOutcomeTest {
 
-    /** The file size before is 40 KiB. If the call failed, only a smaller file proves success. */
+    /** The initial file size is 40 KiB. If the call failed, only a smaller file proves success. */
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
