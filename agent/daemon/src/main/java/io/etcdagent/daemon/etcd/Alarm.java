@@ -10,7 +10,7 @@ import java.util.List;
  */
 public record Alarm(MemberId member, String kind) {
 
-    /** Indexed by {@code AlarmType} value in etcd's rpc.proto. jetcd's copy of the enum lacks {@code CORRUPT}. */
+    /** The names of etcd's {@code AlarmType} values, by number. jetcd's generated enum lacks {@code CORRUPT}. */
     private static final List<String> KINDS = List.of("NONE", "NOSPACE", "CORRUPT");
 
     static Alarm of(AlarmMember alarm) {

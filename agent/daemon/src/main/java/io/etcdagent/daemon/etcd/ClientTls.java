@@ -89,8 +89,7 @@ public final class ClientTls {
      *     certificate
      */
     public static SslContext createContext(TlsFiles files) throws TlsFilesException {
-        // etcd honors this order: Go's crypto/tls assumes that a client preferring ChaCha20 over AES lacks AES hardware
-        // support.
+        // The cipher order matters: Go's TLS server selects ChaCha20 if the client lists it before AES.
         SslContextBuilder builder = GrpcSslContexts.configure(SslContextBuilder.forClient(), SslProvider.JDK)
                 .ciphers(CipherOrder.fastestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
                 .trustManager(AgentPem.of(files.ca()).trustManager());

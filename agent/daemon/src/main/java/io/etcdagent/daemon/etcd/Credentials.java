@@ -25,9 +25,9 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
         /** Read access to the keys that an API client requested. */
         USER_DATA,
         /**
-         * The root role. Required for defragmentation in all versions, for leadership transfer since 3.4.42 and 3.5.28,
-         * and for status since 3.4.42 and in 3.5.28 to 3.5.31. Since those versions, listing members and alarms
-         * requires an authenticated user with any role (etcdserver/api/v3rpc/maintenance.go, member.go).
+         * The root role. Defragmentation always requires it. Leadership transfer requires it since etcd 3.4.42 and
+         * 3.5.28, and status requires it since 3.4.42 and in 3.5.28 to 3.5.31. Since 3.4.42 and 3.5.28, listing members
+         * and alarms requires an authenticated user with any role.
          */
         ROOT;
 

@@ -81,8 +81,8 @@ final class EtcdChannel {
     }
 
     /**
-     * Closes the channel as soon as the member sends GOAWAY. gRPC would keep the connection open, and over TLS a
-     * stopping etcd waits one second for such clients (goAwayTimeout in Go's HTTP/2 server).
+     * Closes the channel as soon as the member sends GOAWAY. gRPC would keep the connection open, which delays the
+     * shutdown of etcd by one second if TLS is enabled.
      */
     private void dropOnDisconnect(ManagedChannel channel, ConnectivityState previousState) {
         channel.notifyWhenStateChanged(previousState, () -> {

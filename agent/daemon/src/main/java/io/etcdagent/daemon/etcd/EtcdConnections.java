@@ -18,9 +18,9 @@ public interface EtcdConnections extends AutoCloseable {
     }
 
     /**
-     * Verifies that the endpoint accepts a new connection. An established connection proves less: it survives
-     * certificate expiry, new firewall rules and file descriptor exhaustion on the member. The default implementation
-     * does nothing.
+     * Verifies that the endpoint accepts a new connection. An established connection cannot show this, because it keeps
+     * working after certificate expiry, new firewall rules or file descriptor exhaustion on the member. The default
+     * implementation does nothing.
      */
     default void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {}
 

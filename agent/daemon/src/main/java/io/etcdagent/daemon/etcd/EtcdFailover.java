@@ -27,7 +27,7 @@ public class EtcdFailover {
         void verify(EtcdConnection member, Duration timeout) throws EtcdException;
     }
 
-    /** Errors that every member would return (api/v3rpc/rpctypes/error.go). */
+    /** The messages of etcd errors that every member would return, so that failing over is pointless. */
     private static final List<String> CLUSTER_WIDE_ERRORS = List.of(
             "member ID already exist",
             "Peer URLs already exists",
@@ -112,8 +112,8 @@ public class EtcdFailover {
     }
 
     /**
-     * Returns whether all members would return the same error, unlike the errors of an overloaded, corrupt or
-     * partitioned member.
+     * Returns whether every member would return the same error. This is not the case if a member is overloaded, corrupt
+     * or partitioned.
      */
     private static boolean isClusterWide(EtcdException error) {
         return switch (error.kind()) {

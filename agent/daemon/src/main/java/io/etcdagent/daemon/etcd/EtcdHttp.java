@@ -36,7 +36,7 @@ public final class EtcdHttp {
 
     private static final int MAX_HEADER_BYTES = 8 << 10;
 
-    /** Ten times the size of /metrics on a member that has served every gRPC method. */
+    /** About ten times the largest expected size of etcd's /metrics response. */
     private static final int MAX_RESPONSE_BYTES = 2 << 20;
 
     private static final Pattern STATUS_LINE = Pattern.compile("HTTP/1\\.\\d ([1-5]\\d\\d)\\b");

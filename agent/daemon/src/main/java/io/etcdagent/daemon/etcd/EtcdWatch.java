@@ -44,8 +44,8 @@ final class EtcdWatch {
             .build();
 
     /**
-     * {@code WatchCreateRequest.fragment}, added in etcd 3.4 but missing from jetcd's rpc.proto. An unknown field has
-     * the same encoding, and older servers ignore it.
+     * Sets {@code WatchCreateRequest.fragment}, which was added in etcd 3.4 but is missing from jetcd's generated
+     * classes. It is sent as an unknown field, which has the same wire format. Older servers ignore it.
      */
     private static final UnknownFieldSet FRAGMENT = UnknownFieldSet.newBuilder()
             .addField(8, UnknownFieldSet.Field.newBuilder().addVarint(1).build())

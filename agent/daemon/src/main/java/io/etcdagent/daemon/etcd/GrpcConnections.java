@@ -31,7 +31,7 @@ public final class GrpcConnections implements EtcdConnections {
     /** gRPC also uses this value for TCP_USER_TIMEOUT. */
     private static final long KEEPALIVE_TIMEOUT_SECONDS = 5;
 
-    /** Fixed to save memory: gRPC would grow the window to 8 MiB during a snapshot. */
+    /** A fixed window saves memory. By default, gRPC would grow it to 8 MiB during a snapshot. */
     private static final int FLOW_CONTROL_WINDOW_BYTES = 1 << 20;
 
     private static final long CLOSE_TIMEOUT_SECONDS = 2;
@@ -79,7 +79,7 @@ public final class GrpcConnections implements EtcdConnections {
     @Override
     public void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {
         EtcdChannel channel = new EtcdChannel(() -> createChannel(endpoint), () -> 0L);
-        // Skip the login, which makes etcd hash a password. A permission error also proves connectivity.
+        // Skip the login, because password hashing is expensive for etcd. A permission error also proves connectivity.
         Credentials anonymous = new Credentials(Optional.empty(), Optional.empty(), credentials.prefix());
         try {
             new GrpcEtcdConnection(endpoint, channel, anonymous).status(timeout);

@@ -26,20 +26,20 @@ import org.jspecify.annotations.Nullable;
  * Translates gRPC errors into {@link EtcdException}s with messages of the form "cause (endpoint)".
  *
  * <p>{@link Kind#REFUSED} guarantees that the call was not applied, so it is reserved for errors returned by etcd
- * itself, which start with {@code etcdserver:} (api/v3rpc/rpctypes/error.go). Any other error leaves the outcome
+ * itself, which start with {@code etcdserver:}. Any other error leaves the outcome
  * unknown.
  */
 record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
     private static final String ETCD_ERROR_PREFIX = "etcdserver: ";
 
-    /** The error with which etcd 3.4 denies a stream (auth/store.go). */
+    /** The error message with which etcd 3.4 denies a stream. Unlike other etcd errors, it has no prefix. */
     private static final String ETCD_34_STREAM_DENIED = "auth: permission denied";
 
-    /** Go's context.DeadlineExceeded. */
+    /** The message of Go's {@code context.DeadlineExceeded}. */
     private static final String SERVER_DEADLINE_EXCEEDED = "context deadline exceeded";
 
-    /** gRPC's error for an oversized response (MessageDeframer). */
+    /** The start of gRPC's error message for an oversized response. */
     private static final String MESSAGE_TOO_LARGE = "gRPC message exceeds maximum size";
 
     private static final String TLS_ALERT = "received fatal alert: ";

@@ -3,9 +3,9 @@ package io.etcdagent.daemon.etcd;
 import io.etcd.jetcd.api.HashKVResponse;
 
 /**
- * The hash of a member's keys up to a revision. Hashes are comparable only if their revisions and compact revisions match
- * (server/etcdserver/corrupt.go). For the exact revision of a compaction, etcd 3.5 and later may return a cached hash
- * with the previous compact revision, so callers should compare at a later revision.
+ * The hash of a member's keys up to a revision. Hashes are comparable only if their revisions and compact revisions
+ * match. For the exact revision of a compaction, etcd 3.5 and later may return a cached hash with the previous compact
+ * revision, so callers should compare at a later revision.
  *
  * @param hash an unsigned 32-bit value
  * @param compactRevision the member's compact revision, or -1 if it has never compacted

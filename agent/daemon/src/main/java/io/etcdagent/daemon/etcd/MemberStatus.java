@@ -29,8 +29,7 @@ public record MemberStatus(
     private static final long WAL_SEGMENT_BYTES = 64L << 20;
 
     /**
-     * Converts a response. etcd 3.3 and earlier report no applied index; their raft index is the applied index rather
-     * than the commit index (EtcdServer.apply in server/etcdserver).
+     * Converts a response. etcd 3.3 and earlier have no field for the applied index, but report it as the raft index.
      */
     static MemberStatus of(StatusResponse response) {
         return new MemberStatus(
@@ -62,8 +61,8 @@ public record MemberStatus(
 
     /**
      * Returns the timeout for calls that scan the entire database file, such as defragmentation and hashing. The member
-     * continues after a timeout. Assumes at least 4 MiB/s, below which a disk is too slow for etcd; that gives 36
-     * minutes for the recommended maximum of 8 GiB.
+     * keeps working on such a call after it has timed out. The timeout assumes 4 MiB/s, the slowest disk on which etcd
+     * is usable, and is 36 minutes at the recommended maximum size of 8 GiB.
      */
     public Duration fullScanTimeout() {
         return Duration.ofMinutes(2).plusSeconds(dbSize / (4L << 20));

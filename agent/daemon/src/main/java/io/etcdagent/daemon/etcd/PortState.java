@@ -41,7 +41,8 @@ public enum PortState {
                 socket.connect(new InetSocketAddress(address, port), timeoutMillis);
                 return OPEN;
             } catch (IOException e) {
-                // A kernel connect timeout is also a ConnectException, but takes at least 3 s.
+                // A kernel connect timeout also throws ConnectException, but only after 3 s or more, so it is not
+                // mistaken for a refusal as long as the timeout is shorter.
                 if (!(e instanceof ConnectException)) {
                     state = UNKNOWN;
                 }

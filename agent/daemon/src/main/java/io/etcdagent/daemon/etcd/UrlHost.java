@@ -5,8 +5,8 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Extracts the host and port of a URL. Unlike etcd, Go and curl, {@link URI} rejects underscores in host names (RFC
- * 2396, 3.2.2), which are common in Compose files and old inventories.
+ * Extracts the host and port of a URL, even if the host name contains underscores. etcd accepts such names, which are
+ * common with Docker Compose, but {@link URI} does not (RFC 2396, section 3.2.2).
  */
 public final class UrlHost {
 

@@ -162,7 +162,7 @@ class AuthenticationIT {
         connection.linearizableRead(TIMEOUT);
     }
 
-    /** Simple tokens are kept only in memory, so a restart invalidates them. */
+    /** etcd keeps its default ("simple") auth tokens only in memory, so a restart invalidates them. */
     @Test
     void callAndWatch_tokenLostInRestart_logInAgain() throws Exception {
         RecordingWatchListener oldWatch = new RecordingWatchListener();

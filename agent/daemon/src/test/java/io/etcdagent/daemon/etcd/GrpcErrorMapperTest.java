@@ -13,7 +13,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Uses the error strings from etcd's api/v3rpc/rpctypes/error.go, most of which are hard to reproduce. */
+/**
+ * Tests the mapping with etcd's literal error messages, because most of these errors are hard to trigger in a real
+ * cluster.
+ */
 class GrpcErrorMapperTest {
 
     private static final Duration TIMEOUT = Duration.ofMillis(1500);
@@ -74,7 +77,7 @@ class GrpcErrorMapperTest {
     }
 
     @Test
-    void map_timeout_reportsActionAndDuration() {
+    void map_timeout_reportsDurationAndEndpoint() {
         assertEquals(
                 "request timed out after 1500 ms (http://127.0.0.1:2379)",
                 map(Status.DEADLINE_EXCEEDED.withDescription("context timed out"))
@@ -99,8 +102,8 @@ class GrpcErrorMapperTest {
     }
 
     /**
-     * A watch from the current revision is compacted only if it falls behind by the entire history, which an
-     * integration test cannot trigger.
+     * A watch that starts at the current revision fails with a compaction error only if it lags behind a later
+     * compaction, which an integration test cannot trigger.
      */
     @Test
     void mapWatchCanceled_reportsReason() {

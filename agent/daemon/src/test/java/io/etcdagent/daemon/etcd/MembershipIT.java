@@ -26,7 +26,7 @@ class MembershipIT {
         void run() throws EtcdException;
     }
 
-    /** Returns etcd's error text for a refused call (api/v3rpc/rpctypes/error.go). */
+    /** Returns etcd's error message for a refused call, without the prefix and the endpoint. */
     private static String errorText(Call call) {
         EtcdException e = assertThrows(EtcdException.class, call::run);
         assertTrue(Set.of(Kind.REFUSED, Kind.NOT_FOUND).contains(e.kind()), e.getMessage());

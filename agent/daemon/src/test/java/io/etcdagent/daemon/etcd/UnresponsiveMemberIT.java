@@ -140,7 +140,7 @@ class UnresponsiveMemberIT {
         EtcdConnection connection = connections.to(member);
         connection.status(TIMEOUT);
         member.kill();
-        // Fail long enough for gRPC's backoff to exceed two seconds.
+        // Keep calling during the outage until gRPC's reconnect backoff would exceed two seconds.
         long outageStartNanos = System.nanoTime();
         Await.until("three seconds of failed calls", TIMEOUT, () -> {
             EtcdException e = assertThrows(EtcdException.class, () -> connection.status(TIMEOUT));
