@@ -41,7 +41,8 @@ main() {
     start "$members" $keep
 }
 
-# The directory is deleted recursively, so verify that this script created it.
+# stop DIRECTORY: removes a cluster started with --keep. Verifies first that this script created the directory, because
+# it is deleted recursively.
 stop() {
     local directory
     directory=$(readlink -e -- "$1") || true
@@ -58,7 +59,7 @@ start() {
     work=$(mktemp -d "${TMPDIR:-/tmp}/etcd-agent-XXXXXX")
     work=$(cd "$work" && pwd -P)
     trap '[ -e "$work/kept" ] || destroy_cluster "$work"' EXIT
-    # A Unix socket path is limited to 107 characters, and the part below this directory takes 50.
+    # A Unix socket path is limited to 107 characters, and the path relative to this directory needs 50 of them.
     [ ${#work} -lt 57 ] || die "$work is too long for Unix socket paths: set TMPDIR to a shorter directory"
     cd "$work" || exit
     # shellcheck disable=SC2046 # split into options
@@ -68,10 +69,11 @@ start() {
         "$target/image" "$@"
 }
 
-# grep fails if a process exits while its environment is being read.
+# cluster_pids DIRECTORY: prints the PIDs of the processes whose TMPDIR or ETCD_DATA_DIR refers to the directory. Errors
+# from grep are ignored, because a process may exit while its environment is being read.
 cluster_pids() { { grep -lszF -e "TMPDIR=$1" -e "ETCD_DATA_DIR=$1/" /proc/[0-9]*/environ || true; } | cut -d / -f 3; }
 
-# destroy_cluster DIRECTORY: kills all processes that have the directory in one of the variables above, and deletes it.
+# destroy_cluster DIRECTORY: kills all processes of the cluster and deletes its directory.
 destroy_cluster() {
     local pids
     : "${1:?}"

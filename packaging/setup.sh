@@ -35,7 +35,7 @@ is_debian_like() {
     has_command apt-get && grep -qE '^ID(_LIKE)?=.*(debian|ubuntu)' /etc/os-release 2>/dev/null
 }
 
-# Test hosts require root on Debian.
+# Succeeds if this machine can run the test hosts (systemd-nspawn containers), which requires root on Debian.
 can_create_hosts() { [ "$(id -u)" = 0 ] && [ "$(. /etc/os-release && printf '%s' "$ID")" = debian ]; }
 
 # --- Java ----------------------------------------------------------------------------------------
@@ -265,8 +265,8 @@ private_apt() {
         -o APT::Update::Post-Invoke::=true -o APT::Sandbox::User="$(id -un)" "$@"
 }
 
-# Prints a sources.list entry for the system's mirror with another suite. Asks apt for the mirror, to avoid parsing
-# both the one-line and the deb822 format.
+# private_sources SUITE: prints a sources.list entry for the suite on the system's mirror. Queries apt for the mirror, to
+# avoid parsing both the one-line and the deb822 format.
 private_sources() {
     local mirror keyring components=main
     # shellcheck disable=SC2016 # expanded by apt

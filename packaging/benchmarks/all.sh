@@ -15,7 +15,7 @@ Builds the packages and runs these benchmarks with their default options. Each h
 As root on Debian, also runs these on three hosts with a real systemd:
   rollout.sh     rollout duration and write stalls, compared with a loop of systemctl and etcdctl; recovery duration
   footprint.sh   memory, CPU, time to READY, and package size
-A missed target does not fail a benchmark. Lost writes do.
+A benchmark fails if writes are lost, but not if it misses a performance target.
 END
 }
 

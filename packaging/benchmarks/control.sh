@@ -11,12 +11,13 @@ usage() {
 usage: bash packaging/benchmarks/control.sh [--etcd DIR] [--requests N] [--rounds N]
 
 Starts three etcd members with TLS and one agent, using the binary built by 'mvn -Ppackages package', and measures:
-  - p50 and p99 of 1000 (--requests) GET /v1/health on one connection, over the Unix socket and over mutual TLS;
+  - p50 and p99 latency of 1000 (--requests) GET /v1/health requests on one connection, over the Unix socket and over
+    mutual TLS;
   - requests per second with eight concurrent clients, with the agent pinned to one CPU;
   - a fresh health check with curl (GET /v1/health?fresh=true) and with etcd-agentctl health, compared with
     etcdctl endpoint health --cluster, as medians of 21 interleaved rounds (--rounds). The target for the API is half
     of etcdctl's time.
-A missed target does not fail the benchmark. An unhealthy response does.
+The benchmark fails on an unhealthy response, but not if it misses a performance target.
 END
 }
 

@@ -13,7 +13,7 @@ usage: bash packaging/benchmarks/footprint.sh [--idle SECONDS] [--package FILE]
 
 Measures the agent on three hosts with a real systemd and etcd over TLS: memory after idling (600 s by default) and
 after a rolling restart, idle CPU, time from exec to READY, latency of etcd-agentctl health, and package size. Values for
-etcd and etcdctl are shown for comparison. A missed target does not fail the benchmark. Uses the package in
+etcd and etcdctl are shown for comparison. Missing a performance target does not fail the benchmark. Uses the package in
 packaging/target unless --package names another one.
 END
 }

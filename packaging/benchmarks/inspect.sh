@@ -10,15 +10,16 @@ usage() {
     cat <<'END'
 usage: bash packaging/benchmarks/inspect.sh [--etcd DIR] [--keys N] [--file-keys N] [--rounds N]
 
-Writes a million keys (--keys) with 100-byte values to one member. Measures listing them, with and without values,
-using etcdctl, etcd-agentctl and curl on the agent's socket; the agent's memory growth; and etcd-agentctl tables.
+Writes a million keys (--keys) with 100-byte values to one member. Measures the time to list them, with and without
+values, using etcdctl, etcd-agentctl and curl on the agent's socket. Also measures the agent's memory growth and the
+duration of etcd-agentctl tables.
 Results are medians of three rounds (--rounds). Targets: at least as fast as etcdctl, and at most 8 MiB of growth.
 Uses the binary built by 'mvn -Ppackages package'.
 
 Then adds 800,000 keys (--file-keys; 0 skips this part) with 1000-byte values, for a database of about 1 GB, stops the
 member, and compares etcd-agentctl db tables with reading the cached file once. Target: at most twice as long.
 
-A missed target does not fail the benchmark. A missing key does.
+The benchmark fails if a key is missing, but not if it misses a performance target.
 END
 }
 

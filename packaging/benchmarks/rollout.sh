@@ -18,10 +18,11 @@ load, runs these variants in alternating order for seven rounds (--rounds):
   loop      on each host in turn: systemctl stop etcd; systemctl start etcd; wait for etcdctl endpoint health
             (without a leadership transfer)
 Prints the median duration, longest write stall and total member downtime, and compares them with the targets: a rollout
-takes no longer than the loop, and its longest stall is at most twice that of idle and half that of the loop.
+takes no longer than the loop, and its longest stall is at most twice that of the idle cluster and at most half that of
+the loop.
 
 Then measures etcd-agentctl recover --settle 0 on a member with a rolled-back disk, for the same number of rounds.
-A missed target does not fail the benchmark. Lost writes, a failed recovery or a data mismatch do.
+The benchmark fails on lost writes, a failed recovery or a data mismatch, but not if it misses a performance target.
 END
 }
 
@@ -67,7 +68,7 @@ measure_recovery() {
     ctl "$victim" recover -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1 || die "the recovery failed: $(cat "$hosts_work/variant.out")"
     duration=$(seconds_since "$start_time")
     { is_healthy_voter "$victim" && hashes_are_equal; } || die "$victim is unhealthy or has different data"
-    # Otherwise the old data would fill the hosts' tmpfs.
+    # Delete the old data, which would otherwise fill the host's tmpfs.
     # shellcheck disable=SC2016 # expanded on the test host
     on_host "$victim" sh -c 'rm -rf "$1"/member.removed-*; find /var/lib/etcd-agent -name "*.db" -delete' sh "$(data_directory)"
     printf '%s\n' "$duration" >>"$hosts_work/results-recover"

@@ -41,11 +41,12 @@ test_keep_option() {
 run_printed_commands() {
     local command commands
     mapfile -t commands < <(grep -E '^  (/.*etcd-agentctl|curl|ETCDCTL_API=3) ' "$1")
-    [ "${#commands[@]}" = 5 ] || { log "the usage commands are missing"; return 1; }
+    [ "${#commands[@]}" = 5 ] || { log "the quickstart did not print the expected example commands"; return 1; }
     for command in "${commands[@]}"; do bash -c "$command" >&2 || return 1; done
 }
 
-# Job control gives the quickstart its own process group, as a terminal would.
+# test_interrupt DIRECTORY ETCD: Ctrl-C leaves no files or processes behind. Enables job control so that the quickstart
+# gets its own process group, as in a terminal.
 test_interrupt() {
     local directory=$1 etcd=$2 job failed=0 status
     set -m

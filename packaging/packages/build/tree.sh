@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# tree.sh VERSION TIME: creates the file tree shared by all packages, and a tar of it. Run by Maven after the image is
-# assembled.
+# tree.sh VERSION TIME: creates the file tree shared by all packages, and a tar archive of it. Run by Maven after the
+# image is assembled.
 set -euo pipefail
 export LC_ALL=C TZ=UTC0
 umask 022

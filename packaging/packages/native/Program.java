@@ -18,13 +18,13 @@ final class Program {
 
     public static void main(String[] args) throws Exception {
         if (ProcessProperties.getArgumentVectorProgramName().endsWith("ctl")) {
-            // The ctl holds all keys of a database file in memory, as etcd does.
+            // etcd-agentctl needs a large heap, because it keeps all keys of a database file in memory.
             RuntimeOptions.set("MaximumHeapSizePercent", 25);
             initializeRuntime(32 * MIB);
             io.etcdagent.ctl.Main.main(args);
             return;
         }
-        // The TLS listener allows up to 128 additional connections.
+        // Allow a larger heap if the TLS listener is enabled, which accepts up to 128 more connections.
         RuntimeOptions.set("MaxHeapSize", (System.getenv("ETCD_AGENT_LISTEN") == null ? 32 : 48) * MIB);
         initializeRuntime(3 * MIB);
         // Traffic is too low to benefit from buffer pools.
@@ -61,14 +61,14 @@ final class Program {
     private static native void releaseFilePages();
 
     /**
-     * Registers classes for reflection by rule, so that no list has to be maintained. Libraries register their own
-     * classes in their jars.
+     * Registers classes for reflection based on their type and package, so that no explicit list has to be maintained.
+     * Libraries provide their own reflection metadata in their jars.
      */
     static final class Reflection implements Feature {
 
         @Override
         public void beforeAnalysis(BeforeAnalysisAccess access) {
-            // Messages reads the components of records.
+            // The Messages class validates records by reading their components reflectively.
             access.registerSubtypeReachabilityHandler((analysis, type) -> registerRecord(type), Record.class);
             // picocli reads the commands' options and instantiates the classes that they refer to.
             access.registerSubtypeReachabilityHandler((analysis, type) -> registerCommand(type), Object.class);

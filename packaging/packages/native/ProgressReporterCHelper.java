@@ -1,6 +1,9 @@
 package com.oracle.svm.hosted;
 
-/** Replaces a class of the native-image builder that needs a native library only for its progress output. */
+/**
+ * Replaces the native-image builder's class of the same name. The original requires a native library, which it uses
+ * only for progress output.
+ */
 public final class ProgressReporterCHelper {
 
     private ProgressReporterCHelper() {}

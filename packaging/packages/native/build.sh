@@ -22,8 +22,8 @@ builder_libraries=(prefs verify)
 main() {
     [ $# = 2 ] || { sed -n '2,6s/^# \{0,1\}//p' "$0" >&2; exit 2; }
     jars=$(cd "$1" && pwd)
-    # In a subshell, because require exits if apt does not have this JDK (Debian 12), and the message below is more
-    # helpful.
+    # Run require in a subshell: it exits if apt does not have this JDK, as on Debian 12, and the error message below is
+    # more helpful.
     (require "jdk-$jdk_version") || true
     jdk=$(list_jdks | sed -n "s/^$jdk_version //p" | head -n 1)
     [ -n "$jdk" ] || die "JDK $jdk_version is required to build the native binary (Debian 13: openjdk-$jdk_version-jdk-headless; or Temurin)"
@@ -55,7 +55,7 @@ compile() {
     trap 'rm -rf "$work"' EXIT
     mkdir -p "$work"/{builder,c,tmp,classes,patch,out}
     log "Compiling the native binary, which takes several minutes; log: $work/log"
-    # In the background, because bash ignores "set -e" in a command before "||".
+    # Run the steps as a background job, because bash would ignore "set -e" in a subshell followed by "||".
     (
         fetch_builder
         builder_options >"$work/builder.options"
@@ -119,8 +119,8 @@ builder_options() {
     printf '%s\n' --upgrade-module-path "$compiler" --module-path "$modules" --patch-module "org.graalvm.nativeimage.builder=$work/patch"
 }
 
-# GraalVM has static versions of the JDK's native libraries. Other JDKs have only shared libraries, which call into
-# libjvm.so. These are shipped unchanged, together with a stub libjvm.so.
+# The builder expects the static JDK libraries that come with GraalVM. Other JDKs have only shared libraries, which call
+# into libjvm.so, so the package ships those shared libraries unchanged, together with a stub libjvm.so.
 build_jvm_stubs() {
     local cpu library c_dir=$work/c
     for library in "${jdk_libraries[@]}"; do cp "$jdk/lib/lib$library.so" "$work/out"; done
@@ -144,7 +144,7 @@ build_jvm_stubs() {
     done
     cc -O2 -fPIC -I"$here/include" -I"$c_dir/include" -c "$here/image.c" -o "$c_dir/image.o"
     ar rcs "$c_dir/liblibchelper.a" "$c_dir/image.o"
-    # Empty, because liblibchelper.a has all functions.
+    # The builder requires this archive. It is empty, because liblibchelper.a already defines the functions.
     ar rcs "$c_dir/libjvm.a"
     for library in "${jdk_libraries[@]}" "${builder_libraries[@]}"; do
         cc -O2 -fPIC -I"$jdk/include" -I"$jdk/include/linux" -DLIBRARY="$library" -c "$here/onload.c" -o "$c_dir/$library.o"
@@ -176,8 +176,8 @@ run_builder() {
         -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(library_options)
 }
 
-# The completion script lists every command and option. picocli finds them by reflection, and a native binary silently
-# omits unregistered ones.
+# Checks that the native binary has every command and option, by comparing its completion script with that of the JVM.
+# picocli finds them by reflection, and a native binary silently omits those that are not registered.
 check_binary() {
     ln -s etcd-agent "$work/out/etcd-agentctl"
     diff <("$work/out/etcd-agentctl" completion) <("$jdk/bin/java" -cp "$class_path" io.etcdagent.ctl.Main completion)

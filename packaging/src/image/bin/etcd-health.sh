@@ -1,3 +1,3 @@
 #!/bin/sh
-# Prints the output format of `etcdctl cluster-health`, for scripts that depend on it.
+# Prints the cluster health in the format of `etcdctl cluster-health`, for scripts that depend on that format.
 exec "$(dirname "$(readlink -f "$0")")/etcd-agentctl" health -o classic "$@"

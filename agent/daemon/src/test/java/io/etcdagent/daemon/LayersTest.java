@@ -126,7 +126,7 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /** S6: every start of etcd goes through the preflight check. */
+    /** Every start of etcd goes through the preflight check. */
     @Test
     void unitStart_isCalledOnlyByEtcdStarter() {
         noClasses()

@@ -16,7 +16,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * An etcd cluster with agents run from the JVM image. It is never closed, because quickstart.sh kills all processes on
+ * An etcd cluster whose agents run from the JVM image. It is never closed, because quickstart.sh kills all processes on
  * exit.
  */
 record DemoCluster(Path image, TestAgents agents) {

@@ -76,7 +76,9 @@ final class Quickstart {
         }
     }
 
-    /** Prints how to use the cluster. A file named "kept" tells the script to leave it running. */
+    /**
+     * Prints how to use the cluster, and creates the marker file "kept", which makes quickstart.sh leave it running.
+     */
     private static void printUsage(DemoCluster cluster) throws IOException {
         List<TestAgent> agents = cluster.agents().all();
         System.out.println("\nThe cluster is still running. To query the agents:");

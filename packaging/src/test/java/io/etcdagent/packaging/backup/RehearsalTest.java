@@ -12,7 +12,10 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the restore rehearsal with stubs of etcd's binaries, for a backup with authentication enabled. */
+/**
+ * Tests the restore rehearsal hook on a backup of a cluster with authentication enabled, using stubs for etcd's
+ * binaries.
+ */
 class RehearsalTest {
 
     private static final String ETCDUTL_WITH_HASHKV =

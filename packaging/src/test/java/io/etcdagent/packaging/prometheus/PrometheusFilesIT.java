@@ -71,7 +71,7 @@ class PrometheusFilesIT {
     }
 
     @Test
-    void ruleTests_coverFiringAndSilentCaseOfEveryAlert() throws Exception {
+    void ruleTests_coverEveryAlertFiringAndNotFiring() throws Exception {
         Set<String> firing = new TreeSet<>();
         Set<String> silent = new TreeSet<>();
         for (Object test : asList(asMap(read(RULE_TESTS)).get("tests"))) {

@@ -26,8 +26,7 @@ import org.jspecify.annotations.Nullable;
  * Translates gRPC errors into {@link EtcdException}s with messages of the form "cause (endpoint)".
  *
  * <p>{@link Kind#REFUSED} guarantees that the call was not applied, so it is reserved for errors returned by etcd
- * itself, which start with {@code etcdserver:}. Any other error leaves the outcome
- * unknown.
+ * itself, which start with {@code etcdserver:}. Any other error leaves the outcome unknown.
  */
 record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
