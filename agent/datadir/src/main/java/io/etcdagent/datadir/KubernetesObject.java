@@ -34,7 +34,7 @@ public record KubernetesObject(String apiVersion, String kind, String namespace,
         }
     }
 
-    /** Adds the names from the metadata, which is the first field of every object. */
+    /** Returns a copy with the namespace and name from the metadata, which is the first field of every object. */
     private KubernetesObject withNames(ByteString object) {
         try {
             ProtoMessage metadata = new ProtoMessage(object).message(1);

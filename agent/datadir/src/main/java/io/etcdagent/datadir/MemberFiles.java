@@ -14,14 +14,15 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * The directories of a member's files (etcd, server/storage/datadir).
+ * The directories that hold a member's WAL, database file and snapshots. The layout is defined in etcd's {@code
+ * server/storage/datadir} package.
  *
  * @param wal the directory of the WAL segments
  * @param snap the directory of the database file and the snapshots; may not exist
  */
 public record MemberFiles(Path wal, Path snap) {
 
-    /** Sequence number and first index. etcd ignores files with other names. */
+    /** A segment is named after its sequence number and first index. etcd ignores files with other names. */
     private static final Pattern SEGMENT_NAME = Pattern.compile("[0-9a-f]{16}-[0-9a-f]{16}\\.wal");
 
     /**

@@ -22,8 +22,8 @@ public record StoredMember(String id, String name, List<String> peerUrls, List<S
     private static final JsonStream JSON = JsonStream.builder().build();
 
     /**
-     * Parses etcd's JSON representation of a member (server/etcdserver/api/membership/member.go). The ID in the JSON is
-     * ignored in favor of {@code id}.
+     * Parses etcd's JSON representation of a member, as defined in etcd's {@code
+     * server/etcdserver/api/membership/member.go}. The ID in the JSON is ignored in favor of {@code id}.
      *
      * @throws IOException if the JSON is malformed
      */

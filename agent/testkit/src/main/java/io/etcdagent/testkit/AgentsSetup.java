@@ -10,7 +10,7 @@ import java.util.Optional;
  * @param links whether all connections from agents to members go through a {@link Link}
  * @param program the default agent program
  * @param etcdSettings additional environment variables for etcd
- * @param remoteCa if present, enables the remote listeners and signs the server and client certificates
+ * @param remoteCa if present, the CA for the server and client certificates, which also enables the remote listeners
  * @param embedded if present, runs the agents in the test JVM instead of launching {@code program}
  */
 public record AgentsSetup(

@@ -25,7 +25,9 @@ public final class FaultPoints {
     private final Path reachedFile;
     private final Path releasedFile;
 
-    /** The length of this file is the agent's clock offset in seconds, which is cheap to poll. */
+    /**
+     * The agent's clock offset in seconds is stored as the length of this file, because the length is cheap to poll.
+     */
     private final File clockFile;
 
     public FaultPoints(Path directory) {

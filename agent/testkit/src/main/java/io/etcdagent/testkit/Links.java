@@ -29,7 +29,7 @@ final class Links implements AutoCloseable {
         }
     }
 
-    /** Members use hosts 1 to 9 of the range and links use 11 to 99, which limits a cluster to nine members. */
+    /** Members use the last octets 1 to 9 and links use 11 to 99, which limits a cluster to nine members. */
     private String address(int agent, int member) {
         return range.address(10 * agent + member);
     }

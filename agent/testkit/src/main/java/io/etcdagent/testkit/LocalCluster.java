@@ -111,7 +111,7 @@ public final class LocalCluster implements AutoCloseable {
     /** Waits until every running member is healthy. */
     public void awaitHealthy(Duration timeout) {
         Await.until(
-                "no running member is unhealthy",
+                "all running members are healthy",
                 timeout,
                 () -> members.stream()
                         .filter(member -> member.isRunning() && !member.isHealthy())

@@ -13,9 +13,9 @@ public record Outage(String member, Cause cause, Duration start, Optional<Durati
 
     /** What stopped etcd, according to its log and the kills that the test declared. */
     public enum Cause {
-        /** etcd logged a SIGTERM, which tests never send. */
+        /** etcd logged a SIGTERM. Tests never send that signal, so it came from an agent. */
         AGENT,
-        /** The test declared that it would kill etcd. */
+        /** The test killed etcd, and declared the kill to the observer beforehand. */
         TEST,
         /** etcd exited on its own or from an undeclared SIGKILL. */
         UNEXPLAINED

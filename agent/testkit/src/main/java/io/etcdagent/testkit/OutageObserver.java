@@ -26,7 +26,7 @@ public final class OutageObserver implements AutoCloseable {
     private static final long POLL_INTERVAL_MILLIS = 20;
 
     /**
-     * A container host whose etcd log is not accessible. Its outages end when /health succeeds.
+     * A container that runs a member whose log is not accessible. Its outages end when /health succeeds.
      *
      * @param initPidFile contains the PID of the container's init process in this namespace; absent while it is stopped
      * @param metrics the base URL of the member's plain HTTP health endpoint
@@ -48,7 +48,7 @@ public final class OutageObserver implements AutoCloseable {
         thread.start();
     }
 
-    /** Starts observing the members of agents, which must all be serving clients. */
+    /** Starts observing the agents' etcd members, which must all be serving clients. */
     public static OutageObserver forAgents(List<TestAgent> agents) {
         return new OutageObserver(agents.stream()
                 .map(agent -> MemberTracker.withLog(agent.name(), agent.etcdLog(), agent::etcdProcess))

@@ -84,7 +84,7 @@ public final class RolloutTracker {
         return await("rollout " + id + " is " + state.wireName(), view -> {
             boolean finished = view.endedAt() != null;
             if (view.state() != state && (finished || view.state() == RolloutState.PAUSED)) {
-                throw new AssertionError("rollout " + id + " should not be " + view.state() + ": " + view);
+                throw new AssertionError("rollout " + id + " is unexpectedly " + view.state() + ": " + view);
             }
             return view.state() == state;
         });

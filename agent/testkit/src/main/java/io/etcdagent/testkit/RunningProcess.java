@@ -25,7 +25,7 @@ record RunningProcess(long pid, long startTicks) {
     private record Stat(char state, long threads, long startTicks) {
 
         static Stat parse(String line) {
-            // The preceding comm field may contain any character, including a parenthesis.
+            // Skip past the last parenthesis, because the command name (field 2) may itself contain one.
             String[] fields = line.substring(line.lastIndexOf(')') + 2).split(" ", -1);
             return new Stat(fields[0].charAt(0), Long.parseLong(fields[20 - 3]), Long.parseLong(fields[22 - 3]));
         }

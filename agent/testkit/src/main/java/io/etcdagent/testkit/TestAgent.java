@@ -206,8 +206,8 @@ public final class TestAgent {
     }
 
     /**
-     * Starts an operation without waiting for it, with a short settle time and permission to take a one- or two-member
-     * cluster down.
+     * Starts an operation without waiting for it. The request has a short settle time and allows an outage, which a
+     * one- or two-member cluster requires.
      */
     public String submit(OperationKind kind) throws AgentException {
         return submit(OperationRequest.of(kind)

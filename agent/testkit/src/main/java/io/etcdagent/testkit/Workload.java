@@ -183,7 +183,7 @@ public final class Workload implements AutoCloseable {
 
         /**
          * The delay before the write is also sent to the next member. etcd silently drops a proposal that is forwarded
-         * during a leader change, which would stall an unhedged client for seconds.
+         * during a leader change, which would otherwise stall the writer for seconds.
          */
         private static final Duration HEDGE_DELAY = Duration.ofMillis(50);
 

@@ -75,7 +75,10 @@ final class OutageObserverIT {
         }
     }
 
-    /** Also waits for the observer, because a member is healthy slightly before it logs that it serves clients. */
+    /**
+     * Restarts members and waits until their outages have ended. A member becomes healthy slightly before it logs that
+     * it serves clients.
+     */
     private void restart(OutageObserver observer, EtcdProcess... members) {
         List.of(members).forEach(EtcdProcess::start);
         cluster.awaitHealthy(TIMEOUT);

@@ -45,7 +45,7 @@ public final class BoltCheck {
             long corruptionCount,
             List<Corruption> corruptions) {}
 
-    /** The buckets that hold the data. Every etcd since 3.0 creates them on its first start. */
+    /** The buckets that hold the data. etcd 3.0 and later creates them on its first start. */
     private static final Set<String> REQUIRED_BUCKETS = Set.of("key", "meta");
 
     /** A snapshot's length is a multiple of this, plus the checksum. etcdutl detects snapshots the same way. */

@@ -23,10 +23,10 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A read-only view of a bbolt file. Each bucket is a B+ tree, and the latest valid meta page points to the
- * root bucket (bbolt, internal/common/page.go and meta.go). The file is not locked, so etcd may have it open. Not
+ * root bucket. The format is defined in bbolt's {@code internal/common} package. The file is not locked, so etcd may have it open. Not
  * thread-safe.
  *
- * <p>bbolt is copy-on-write: a commit writes new pages and then the older meta page, and freed pages are reused only by
+ * <p>bbolt is copy-on-write: a commit writes new pages and then overwrites the older meta page, and freed pages are reused only by
  * a later transaction. If both meta pages are unchanged after reading, everything read therefore belongs to one commit,
  * and any corruption found is real. See {@link #isUnchanged}.
  */
@@ -47,7 +47,9 @@ public final class BoltFile implements Closeable {
 
     private static final int MAX_PROBED_PAGE_SIZE = 1 << 25;
 
-    /** A leaf holds up to four large values of 1.5 MiB each, or 10 MB if etcd's request limit is raised. */
+    /**
+     * Allows for a leaf with four values of the maximum size, which is 1.5 MiB by default and can be raised to 10 MB.
+     */
     private static final int MAX_PAGE_BYTES = 1 << 28;
 
     /** Maps the hexadecimal magic number of a compression format to its decompression command. */

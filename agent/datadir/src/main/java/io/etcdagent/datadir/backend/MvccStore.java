@@ -26,9 +26,9 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads etcd's data from a database file (etcd, server/storage/schema and mvcc). etcd may have the file open: {@link
- * #read} either sees a single commit or fails. Corrupt parts are reported and skipped. As in etcd itself, all keys are
- * held in memory.
+ * Reads keys, leases and members from a database file, following the schema in etcd's {@code server/storage/schema} and
+ * {@code server/storage/mvcc} packages. etcd may have the file open: {@link #read} either sees a single commit or
+ * fails. Corrupt parts are reported and skipped. As in etcd itself, all keys are held in memory.
  */
 public final class MvccStore {
 
@@ -315,7 +315,7 @@ public final class MvccStore {
         return check(() -> {});
     }
 
-    /** Like {@link #check()}, but calls {@code beforeEntry} before each entry. It may throw to abort the check. */
+    /** Like {@link #check()}, but calls {@code beforeEntry} before each entry. The callback may throw to abort the check. */
     public BoltCheck.CheckResult check(Runnable beforeEntry) throws IOException {
         return BoltCheck.of(file, (bucket, key, value) -> {
             beforeEntry.run();
@@ -382,7 +382,7 @@ public final class MvccStore {
         return revision;
     }
 
-    /** The latest compaction. etcd rejects older revisions as soon as it is scheduled. */
+    /** The latest compaction. etcd rejects reads of older revisions as soon as a compaction is scheduled. */
     private record Compaction(long revision, boolean finished) {}
 
     private Compaction readCompaction() throws IOException, CorruptionException {
@@ -492,7 +492,7 @@ public final class MvccStore {
         ProtoMessage alarm = new ProtoMessage(key);
         long type = alarm.number(2);
         String name = type == 1 ? "NOSPACE" : type == 2 ? "CORRUPT" : "alarm " + type;
-        return name + " of member " + Long.toHexString(alarm.number(1));
+        return name + " on member " + Long.toHexString(alarm.number(1));
     }
 
     private static OptionalLong parseLong(@Nullable ByteString value) {

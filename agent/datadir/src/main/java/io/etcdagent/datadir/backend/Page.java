@@ -9,8 +9,8 @@ import java.nio.ByteOrder;
 import java.nio.file.Path;
 
 /**
- * A branch or leaf page, including its overflow pages (bbolt, internal/common/page.go). The constructor verifies that
- * the elements are in bounds and do not overlap; {@link BoltFile} verifies the child pages.
+ * A branch or leaf page, including its overflow pages, as defined in bbolt's {@code internal/common/page.go}. The
+ * constructor verifies that the elements are in bounds and do not overlap; {@link BoltFile} verifies the child pages.
  */
 final class Page {
 
@@ -74,7 +74,7 @@ final class Page {
         if (end > bytes.size()) {
             throw corruptionExceptionAtOffset(10, "page " + id + " is too small for its " + count + " elements");
         }
-        // Invariant: the preceding elements do not overlap, and none extends past end.
+        // Invariant: the preceding elements do not overlap, and none extends past the offset in "end".
         for (int index = 0; index < count; index++) {
             long start = dataOffset(index);
             long length = keyLength(index) + valueLength(index);
@@ -147,7 +147,7 @@ final class Page {
         return buffer.getLong(elementOffset(index) + 8);
     }
 
-    /** Passes a leaf element to the visitor, converting parse errors to corruption. */
+    /** Passes a leaf element to the visitor, and rethrows parse errors as {@link CorruptionException}. */
     void visit(int index, BoltFile.EntryVisitor visitor) throws CorruptionException {
         try {
             visitor.visit(key(index), value(index));

@@ -7,8 +7,8 @@ import java.util.HexFormat;
 import java.util.Optional;
 
 /**
- * Verifies the checksum of a snapshot incrementally. A snapshot is a database file followed by its SHA-256
- * (etcdutl/snapshot/v3_snapshot.go).
+ * Verifies the checksum of a snapshot incrementally. A snapshot is a database file followed by its SHA-256 hash (see
+ * {@code etcdutl/snapshot/v3_snapshot.go} in etcd).
  */
 public final class SnapshotChecksum {
 

@@ -10,12 +10,12 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * Inspects the kernel's table of file locks. A running etcd holds a write lock on its latest WAL segment. Testing the
- * lock by acquiring it could prevent etcd from starting.
+ * Inspects the kernel's table of file locks. A running etcd holds a write lock on its latest WAL segment. The lock is
+ * looked up rather than tested by acquiring it, because that could prevent etcd from starting.
  */
 public final class LockTable {
 
-    /** Lock type, mode, access, PID, device and inode (proc_locks(5)). */
+    /** Matches a write lock in /proc/locks, and captures the device's major and minor numbers and the inode. */
     private static final Pattern WRITE_LOCK =
             Pattern.compile("\\d+: (?:OFDLCK|FLOCK|POSIX) +\\w+ +WRITE +\\S+ ([0-9a-f]+):([0-9a-f]+):(\\d+) .*");
 

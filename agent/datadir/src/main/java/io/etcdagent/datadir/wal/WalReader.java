@@ -26,8 +26,8 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a WAL record by record without modifying it, following etcd's startup logic (etcd, server/storage/wal:
- * decoder.go, wal.go, repair.go). Like etcd, it stops at the first corruption. Memory use is bounded regardless of the
+ * Reads a WAL record by record without modifying it, following etcd's startup logic (see etcd's
+ * {@code server/storage/wal} package). Like etcd, it stops at the first corruption. Memory use is bounded regardless of the
  * lengths in the file. Not thread-safe.
  *
  * <p>If etcd is running, an incomplete final record may be a write in progress. It is retried a few times, and then
@@ -95,7 +95,7 @@ public final class WalReader implements Closeable {
         if (names.isEmpty()) {
             throw new NoSuchFileException(directory.toString(), null, "no WAL segments found");
         }
-        // While etcd rotates segments, only the previous one may be locked.
+        // Check the last two segments: during rotation, the new segment may not be locked yet.
         boolean live = names.subList(Math.max(0, names.size() - 2), names.size()).stream()
                 .anyMatch(name -> locks.isLocked(directory.resolve(name)));
         return new WalReader(directory, live, names);
@@ -162,7 +162,7 @@ public final class WalReader implements Closeable {
         return Long.parseUnsignedLong(name.substring(0, 16), 16);
     }
 
-    /** Retries if etcd may still be writing the record. */
+    /** Reads the next record of a segment, retrying if etcd may still be writing it. */
     private Optional<WalRecord> next(OpenSegment segment) throws IOException, BadRecordException {
         for (int attempt = 1; ; attempt++) {
             try {

@@ -8,8 +8,8 @@ import java.io.IOException;
 import java.util.Optional;
 
 /**
- * A WAL record with a valid checksum (etcd, server/storage/wal/walpb/record.proto). IDs, terms and indexes are
- * unsigned.
+ * A WAL record with a valid checksum, as defined in etcd's {@code server/storage/wal/walpb/record.proto}. IDs, terms
+ * and indexes are unsigned.
  */
 public sealed interface WalRecord {
 

@@ -55,7 +55,7 @@ public record WalSummary(
     @Json
     public record Entries(long firstIndex, long firstTerm, long lastIndex, long lastTerm) {
 
-        /** Appends an entry, which replaces all entries at or after its index (Raft, section 5.3). */
+        /** Appends an entry, which replaces all entries at or after its index (Raft paper, section 5.3). */
         private Entries append(long index, long term) {
             return isLessUnsigned(index, firstIndex) || isLessUnsigned(lastIndex + 1, index)
                     ? new Entries(index, term, index, term)
@@ -67,7 +67,7 @@ public record WalSummary(
     @Json
     public record HardState(long term, String vote, long commit) {}
 
-    /** Checked after each record, to bound the time spent reading. */
+    /** A time limit for reading the WAL, which is checked after each record. */
     @FunctionalInterface
     public interface TimeLimit {
         /** Throws if the time limit is exceeded. */

@@ -9,15 +9,15 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * Tracks which WAL entries may change keys, users or roles. The consistent index alone does not show what a database
- * file is missing, because etcd does not persist it after every no-op entry.
+ * Tracks which WAL entries may change keys, users or roles. The consistent index alone does not show which writes a
+ * database file is missing, because etcd does not persist the index after every no-op entry.
  */
 public final class WalWrites {
 
     /**
-     * The InternalRaftRequest fields (etcd, api/etcdserverpb/raft_internal.proto) of requests that change no key, user
-     * or role: none, v2, range, compaction, lease grant, alarm, lease checkpoint, logins, reads of users and roles, and
-     * cluster attributes.
+     * The field numbers in etcd's InternalRaftRequest ({@code api/etcdserverpb/raft_internal.proto}) of the requests
+     * that change no key, user or role: empty request (0), v2, range, compaction, lease grant, alarm, lease checkpoint,
+     * authentication, reads of users and roles, and cluster attributes.
      */
     private static final Set<Integer> NON_DATA_REQUESTS =
             Set.of(0, 2, 3, 7, 8, 10, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302);
@@ -55,7 +55,7 @@ public final class WalWrites {
         return result;
     }
 
-    /** An entry replaces all entries at or after its index (Raft, section 5.3). */
+    /** Appends an entry, which replaces all entries at or after its index (Raft paper, section 5.3). */
     private void add(WalRecord.Entry entry) {
         if (entry.index() < firstIndex || entry.index() > lastIndex + 1) {
             firstIndex = entry.index();
@@ -80,7 +80,7 @@ public final class WalWrites {
         }
     }
 
-    /** An InternalRaftRequest has an ID (1), a header (100), and one more field: the request. */
+    /** Returns the number of the field that holds the request: the only one besides the ID (1) and the header (100). */
     private static int requestField(ProtoMessage message) {
         return message.fields().stream()
                 .filter(number -> number != 1 && number != 100)
@@ -97,7 +97,7 @@ public final class WalWrites {
         return lastIndex;
     }
 
-    /** Counts the writes in the index range {@code (after, upTo]}. Missing entries count as writes. */
+    /** Counts the writes in an index range. Entries that are not in the WAL count as writes. */
     public long count(long fromExclusive, long toInclusive) {
         if (toInclusive <= fromExclusive) {
             return 0;

@@ -118,7 +118,7 @@ class BoltFileTest {
                         .problem());
     }
 
-    /** A copy of a live database can look like this if its meta pages are older than the rest. */
+    /** A copy of a live database can lack a bucket if its meta pages were copied before the other pages changed. */
     @Test
     void check_requiredBucketMissing_reportsTornCopy() throws Exception {
         Path file = writeFile(new BoltFileWriter(4096, 4)

@@ -261,7 +261,7 @@ class MvccStoreIT {
         assertEquals(5, attempts[0]);
     }
 
-    /** Uses the heap size of etcd-agentctl. */
+    /** 64 MiB is the heap size of etcd-agentctl. */
     @Test
     void keys_hundredThousandKeys_fitIn64MibHeap() throws Exception {
         int count = 100_000;

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Fuzzes a WAL. Everything before a corruption must be read, and every corruption must have a description. */
+/** Fuzzes a WAL. All records before a corruption must be readable, and every corruption must have a description. */
 @Tag("long")
 @Timeout(600)
 final class CorruptWalTest {

@@ -40,7 +40,9 @@ final class LockTableTest {
         String mounts = "28 1 " + major + ":" + minor + " / / rw - ext4 /dev/vda rw\n";
         assertTrue(isLocked("FLOCK ", "WRITE", Long.toHexString(major) + ":" + Long.toHexString(minor), mounts));
         assertFalse(isLocked("FLOCK ", "WRITE", "77:77", mounts));
-        assertTrue(isLocked("FLOCK ", "WRITE", "77:77", ""), "on btrfs there is no device to compare");
+        assertTrue(
+                isLocked("FLOCK ", "WRITE", "77:77", ""),
+                "only the inode is compared if the device is not in mountinfo");
     }
 
     @Test

@@ -89,7 +89,7 @@ final class WalSummaryTest {
                 .formatted(device >> 8 & 0xfff, device & 0xff, Files.getAttribute(segment, "unix:ino"));
     }
 
-    /** This state occurs briefly during segment rotation. */
+    /** During segment rotation, etcd briefly holds the lock on the previous segment only. */
     @Test
     void summary_onlyPreviousSegmentLocked_isRunning(@TempDir Path procDirectory) throws IOException {
         wal.put(1, 1, "a").save(0);
@@ -163,7 +163,7 @@ final class WalSummaryTest {
         assertEquals(List.of("COMMIT_BEYOND_END REFUSE"), corruptions(summary()));
     }
 
-    /** The CRC chain then continues from the purged segment. */
+    /** The first remaining segment starts with the CRC of the purged one, which cannot be verified. */
     @Test
     void summary_firstSegmentPurged_requiresValidSnapshot() throws IOException {
         wal.put(1, 1, "a").cut(2).put(2, 1, "b").snapshot(2, 1).state(1, 0, 2).save(PADDING_BYTES);
