@@ -3,7 +3,7 @@ package io.etcdagent.daemon.http;
 import io.etcdagent.protocol.Problem;
 import org.jspecify.annotations.Nullable;
 
-/** Thrown when a request is refused or fails. The problem document becomes the response. */
+/** Thrown when a request is refused or fails. Carries the RFC 9457 problem that is sent as the response. */
 public final class ApiException extends Exception {
 
     private static final long serialVersionUID = 1;

@@ -15,10 +15,13 @@ import org.slf4j.LoggerFactory;
  */
 public final class AuditLog {
 
-    /** Fits a request with a reason of maximum length and all gate overrides. */
+    /** Large enough for a request with a reason of maximum length and all gate overrides. */
     private static final int MAX_BODY_LENGTH = 2000;
 
-    /** Per minute. Exceeds the number of routes, and limits typical output to about 100 KiB per minute. */
+    /**
+     * The limit per minute. It allows a client to try every route once, and caps typical output at about 100 KiB per
+     * minute.
+     */
     private static final int MAX_LINES_PER_CLIENT = 60;
 
     private static final int MAX_CLIENTS = 64;

@@ -8,7 +8,7 @@ package io.etcdagent.daemon.http;
  */
 public record Caller(String name, String client, Role role) {
 
-    /** Creates a caller whose client is identified by the same name. */
+    /** Creates a caller whose name also serves as its client identifier. */
     public Caller(String name, Role role) {
         this(name, name, role);
     }

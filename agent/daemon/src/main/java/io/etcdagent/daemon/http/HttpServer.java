@@ -62,7 +62,7 @@ public final class HttpServer implements AutoCloseable {
     /**
      * The router and the executors that handle requests.
      *
-     * @param operatorPool handles requests from operators. Rejected requests fail with {@link ProblemType#BUSY}
+     * @param operatorPool handles requests from operators. If it is full, requests fail with {@link ProblemType#BUSY}
      * @param observerPool handles requests from all other callers, so that they cannot delay operators
      * @param streamPool writes streamed bodies and subscribes to events. {@link Limits} bounds its concurrency
      */
@@ -76,9 +76,10 @@ public final class HttpServer implements AutoCloseable {
     /**
      * The resource limits of a server.
      *
-     * @param maxUnboundedBodies the maximum number of concurrent bodies that continue until the client disconnects,
-     *     excluding event streams. The agent supports only a few, so the remote limit must leave some for local clients
-     * @param maxBoundedBodies the same limit for finite bodies
+     * @param maxUnboundedBodies the maximum number of concurrent response bodies that continue until the client
+     *     disconnects, such as watches. Event streams do not count. The agent runs only a few watches at a time, so the
+     *     remote limit must leave capacity for local clients
+     * @param maxBoundedBodies the maximum number of concurrent streamed response bodies of finite length
      */
     public record Limits(
             int maxConnections,
@@ -107,7 +108,7 @@ public final class HttpServer implements AutoCloseable {
     }
 
     /**
-     * The client timeouts.
+     * The timeouts for client connections.
      *
      * @param idle the maximum time from the end of a response until the next request is fully received
      * @param write the maximum time that a client may go without reading its response

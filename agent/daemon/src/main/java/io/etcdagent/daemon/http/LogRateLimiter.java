@@ -7,7 +7,7 @@ import java.util.Map;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 
-/** Limits the log lines per client and minute, and logs one notice when a client exceeds the limit. */
+/** Limits the number of log lines per client per minute, and logs one warning when a client exceeds the limit. */
 final class LogRateLimiter {
 
     private static final Duration WINDOW = Duration.ofMinutes(1);
@@ -27,7 +27,7 @@ final class LogRateLimiter {
     /**
      * Creates a limiter.
      *
-     * @param maxLines the maximum number of lines per client and minute
+     * @param maxLines the maximum number of lines per client per minute
      * @param maxClients the maximum number of clients that are tracked individually
      */
     LogRateLimiter(Logger log, int maxLines, int maxClients, LongSupplier nanoClock) {

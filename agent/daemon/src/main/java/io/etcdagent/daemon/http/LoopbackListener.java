@@ -41,16 +41,16 @@ public final class LoopbackListener implements AutoCloseable {
      * Opens the port and starts serving. Must not be called on an event loop.
      *
      * @param address a loopback address
-     * @param metrics the only route
+     * @param metricsRoute the only route
      * @param eventLoops an epoll event loop group, owned by the caller
      * @param workers the executor for requests, owned by the caller
      * @return the listener, or empty if the port cannot be opened. The failure is only logged, because the agent works
      *     without this listener
      */
     public static Optional<LoopbackListener> open(
-            InetSocketAddress address, Router.Route metrics, EventLoopGroup eventLoops, Executor workers) {
+            InetSocketAddress address, Router.Route metricsRoute, EventLoopGroup eventLoops, Executor workers) {
         // The only route is open to every caller, so no hint about roles is needed.
-        Router router = new Router(List.of(requireLocalHostHeader(metrics)), "", new AuditLog(System::nanoTime));
+        Router router = new Router(List.of(requireLocalHostHeader(metricsRoute)), "", new AuditLog(System::nanoTime));
         HttpServer server = new HttpServer(
                 new HttpServer.Service(router, workers, workers, workers),
                 HttpServer.Limits.local().withMaxConnections(MAX_CONNECTIONS),
@@ -80,7 +80,7 @@ public final class LoopbackListener implements AutoCloseable {
         log.info(
                 "Serving metrics at http://{}{}",
                 NetUtil.toSocketAddressString(loopbackListener.address()),
-                metrics.path());
+                metricsRoute.path());
         return Optional.of(loopbackListener);
     }
 
@@ -98,7 +98,10 @@ public final class LoopbackListener implements AutoCloseable {
         });
     }
 
-    /** Ignores the port, because the client may connect through a tunnel. */
+    /**
+     * Returns whether a Host header names this host. The port is ignored, because the client may connect through a
+     * tunnel.
+     */
     private static boolean isLocalHost(String hostHeader) {
         try {
             String host = String.valueOf(new URI("http://" + hostHeader).getHost());

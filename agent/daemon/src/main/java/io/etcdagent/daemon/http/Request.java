@@ -151,7 +151,7 @@ public final class Request {
         throw badRequest("Parameter " + name + " must be an integer between 0 and " + max + ", not " + quote(value));
     }
 
-    /** Returns a parameter that has two allowed values as a boolean, or false if it is absent. */
+    /** Returns whether a parameter equals {@code trueValue}. It must be one of the two given values, or absent. */
     public boolean booleanParameter(String name, String falseValue, String trueValue) throws ApiException {
         String value = rawParameter(name, falseValue);
         if (!value.equals(falseValue) && !value.equals(trueValue)) {

@@ -122,8 +122,8 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         }
     }
 
-    boolean belongsTo(Caller client) {
-        return caller.client().equals(client.client());
+    boolean belongsTo(Caller otherCaller) {
+        return caller.client().equals(otherCaller.client());
     }
 
     boolean isIdle() {
@@ -193,7 +193,8 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     private void dispatch(Request request) {
         try {
             server.service().workerPool(caller).execute(() -> {
-                // Skip reads for disconnected clients, which could otherwise fill the queue by repeatedly reconnecting.
+                // Skip read-only requests if the client has disconnected. A client that keeps reconnecting could
+                // otherwise fill the queue.
                 if (channel.isActive() || !Router.Method.GET.matches(request.method())) {
                     Response response = router.handle(request);
                     runOnEventLoop(() -> send(request, response));
@@ -273,7 +274,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         channel.writeAndFlush(LastHttpContent.EMPTY_LAST_CONTENT).addListener(this::onResponseWritten);
     }
 
-    /** Responses describe transient state, so they must not be cached. */
+    /** Sets the headers that all responses share. Caching is disabled, because responses describe transient state. */
     private void setCommonHeaders(HttpResponse response, String mediaType) {
         response.headers().set(HttpHeaderNames.CONTENT_TYPE, mediaType);
         response.headers().set(HttpHeaderNames.CACHE_CONTROL, HttpHeaderValues.NO_STORE);
@@ -324,7 +325,10 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         ctx.fireChannelInactive();
     }
 
-    /** Netty catches all throwables, but an {@link Error} must terminate the agent, as it does on other threads. */
+    /**
+     * Closes the connection on an exception. An {@link Error}, which Netty would swallow, is passed to the uncaught
+     * exception handler so that it terminates the agent, as on any other thread.
+     */
     @Override
     public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
         if (cause instanceof Error) {

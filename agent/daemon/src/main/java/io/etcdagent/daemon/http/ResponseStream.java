@@ -20,7 +20,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Streams a response while it is being produced. A body writer is subject to backpressure: it produces one chunk while
- * the previous one is being sent. An event source is not, so slow clients are disconnected.
+ * the previous one is being sent. An event source cannot be slowed down, so slow clients are disconnected.
  *
  * <p>Writers and event sources run on other threads. The event loop sends their output in order and decides how the
  * response ends. This class takes no locks, so an event source may hold its own lock while publishing and acquire the
@@ -62,7 +62,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     private boolean atLineStart = true;
     private long pendingBytes;
 
-    /** Initially unlimited, because all past events are replayed at once. */
+    /** The limit for {@link #pendingBytes}. Initially unlimited, because all past events are replayed at once. */
     private long pendingBytesLimit = Long.MAX_VALUE;
 
     ResponseStream(RequestHandler connection, Channel channel, Router router, Request request, Response response) {

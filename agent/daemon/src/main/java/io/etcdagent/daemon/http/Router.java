@@ -128,7 +128,7 @@ public final class Router {
                 + "). This is a bug in the agent. For details: journalctl -u etcd-agent | grep -A 30 " + id);
     }
 
-    /** Writes the audit line first, so that no response is sent without one. */
+    /** Writes the audit line for a mutating or denied request, before the response is returned for sending. */
     private Response.Document auditIfRequired(Request request, Response.Document response) {
         boolean readOnly = Method.GET.matches(request.method());
         if (!readOnly || response.status() == ProblemType.FORBIDDEN.status()) {

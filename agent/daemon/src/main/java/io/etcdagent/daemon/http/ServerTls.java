@@ -32,7 +32,10 @@ record ServerTls(SslContext context, X509TrustManager trustManager) {
 
     private static final long SESSION_TIMEOUT_SECONDS = 600;
 
-    /** The value is irrelevant, because only the certificate is checked. */
+    /**
+     * The authentication type passed to the trust manager. Its value is irrelevant, because only the certificate is
+     * checked.
+     */
     private static final String AUTH_TYPE = "UNKNOWN";
 
     /**

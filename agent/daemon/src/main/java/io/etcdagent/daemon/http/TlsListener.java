@@ -181,7 +181,10 @@ public final class TlsListener implements AutoCloseable {
         pollLoop.start();
     }
 
-    /** Revalidates the connections first, so that a failure to reload or bind cannot prevent it. */
+    /**
+     * Revalidates the connections, reloads changed files, and binds the port if it is not open yet. Revalidation comes
+     * first, so that a failure in a later step cannot skip it.
+     */
     private Duration poll() {
         connections.forEach(Connection::closeIfInvalid);
         files.reloadIfChanged();
@@ -257,8 +260,8 @@ public final class TlsListener implements AutoCloseable {
             } else if (handshake.isSuccess()) {
                 admit(ctx);
             } else if (!(handshake.cause() instanceof ClosedChannelException)) {
-                // A client that disconnected on its own is not a rejection. SslHandler closes the connection after a
-                // failed handshake.
+                // ClosedChannelException means that the client disconnected, which is not logged as a rejection.
+                // SslHandler itself closes the connection after a failed handshake.
                 logRejection(
                         ctx.channel(),
                         address(ctx.channel()),

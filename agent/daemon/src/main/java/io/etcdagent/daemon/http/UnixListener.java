@@ -40,8 +40,8 @@ import org.slf4j.LoggerFactory;
  * operators, and all other users are observers.
  *
  * <p>The socket is bound under a temporary name and renamed after its group and mode have been set, which atomically
- * replaces a stale socket. The temporary name also protects another agent's socket, because on close Netty deletes the
- * path that it bound, regardless of what is there by then.
+ * replaces a stale socket. The temporary name also protects the socket of an agent that starts later: on close, Netty
+ * deletes the path that it bound, even if another socket has replaced the file.
  */
 public final class UnixListener implements AutoCloseable {
 
@@ -49,7 +49,7 @@ public final class UnixListener implements AutoCloseable {
 
     private static final String FORBIDDEN_HINT = "Only root and the agent's user have full access. Try sudo.";
 
-    /** Created by the package. Members of this group may connect. */
+    /** The group whose members may connect. It is created when the package is installed. */
     private static final String GROUP = "etcd-agent";
 
     private static final String TEMP_SUFFIX = ".new";
@@ -179,7 +179,9 @@ public final class UnixListener implements AutoCloseable {
                 + ". Only one agent can run per member. To find the process: ss -xlp src " + path);
     }
 
-    /** Sets the group before the mode grants it access, and then renames the socket into place. */
+    /**
+     * Sets the socket's group and then its mode, so that the wrong group never has access, and renames it into place.
+     */
     private void publish(Path tempPath) throws IOException {
         try {
             GroupPrincipal group =

@@ -47,7 +47,7 @@ class AuthorizationTest {
         UnixListener.LocalUsers users = new UnixListener.LocalUsers(115, UnixListener.LocalUsers.parsePasswd(passwd));
         assertEquals(new Caller("uid=0 (root) pid=123", "uid=0 (root)", Role.OPERATE), users.caller(0, 123));
         assertEquals(new Caller("uid=7 pid=123", "uid=7", Role.OBSERVE), users.caller(7, 123));
-        assertEquals(Role.OPERATE, users.caller(115, 123).role(), "the agent's user");
+        assertEquals(Role.OPERATE, users.caller(115, 123).role(), "the agent's user is an operator");
     }
 
     /** Requires root to run a client as another user. Without root, the tests above still cover the role mapping. */

@@ -71,7 +71,7 @@ class CertificateRenewalTest {
         return log.lines().stream().filter(line -> line.contains(text)).count();
     }
 
-    /** Distinguishes a close due to the certificate from an idle timeout. */
+    /** Asserts that the clients were disconnected because of their certificates, and not by the idle timeout. */
     private void assertClosedForInvalidCertificate(int clients) {
         assertEquals(clients, countLogLines(": certificate is no longer valid"));
     }

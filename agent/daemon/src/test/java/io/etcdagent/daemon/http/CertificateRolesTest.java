@@ -25,7 +25,7 @@ class CertificateRolesTest {
     private static TestCertificates authority;
 
     @BeforeAll
-    static void create() {
+    static void createAuthority() {
         authority = TestCertificates.create(directory);
     }
 

@@ -50,7 +50,7 @@ class MisbehavingClientsTest {
     }
 
     @Test
-    void malformedRequest_getsOneResponseAndIsClosed() throws Exception {
+    void malformedRequest_getsOneResponseThenDisconnect() throws Exception {
         assertRejected(
                 "hello\r\n",
                 "\u0016\u0003\u0001\u0002\u0000\u0001\u0000\u0001\u00fc\u0003\u0003\r\n",
@@ -217,7 +217,7 @@ class MisbehavingClientsTest {
                 .count();
     }
 
-    /** Otherwise, many small chunks on a few connections could exhaust the heap. */
+    /** If each chunk retained its receive buffer, many small chunks on a few connections could exhaust the heap. */
     @Test
     void bodyAggregator_releasesReceiveBuffer() {
         EmbeddedChannel channel = new EmbeddedChannel(

@@ -86,7 +86,10 @@ class ResponseStreamTest {
                 "not unsubscribed before the first heartbeat at 15 s");
     }
 
-    /** A heartbeat that detects the disconnect closes the channel synchronously. */
+    /**
+     * A heartbeat that detects the disconnect closes the channel synchronously, which must not deadlock with a
+     * publisher.
+     */
     @Test
     void disconnect_duringEvent_doesNotDeadlock() throws Exception {
         reopen(UnixListenerFixture.rapidHeartbeats());
@@ -208,7 +211,7 @@ class ResponseStreamTest {
         assertTrue(response.body().endsWith("}\n"), response.body());
     }
 
-    /** A leak would accumulate, because a connection may stay open for years. */
+    /** Leaked disconnect callbacks would accumulate, because a connection may stay open for years. */
     @Test
     void rejectedRequests_doNotLeakCallbacks() throws Exception {
         AtomicInteger callbacks = new AtomicInteger();

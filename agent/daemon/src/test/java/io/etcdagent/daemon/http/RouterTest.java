@@ -48,10 +48,10 @@ class RouterTest {
         return HexFormat.of().formatHex(request.pathVariableBytes("name"));
     }
 
-    private Response.Document send(String method, String target, String... header) {
+    private Response.Document send(String method, String target, String... namesAndValues) {
         Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
-        for (int i = 0; i < header.length; i += 2) {
-            headers.put(header[i], header[i + 1]);
+        for (int i = 0; i < namesAndValues.length; i += 2) {
+            headers.put(namesAndValues[i], namesAndValues[i + 1]);
         }
         Caller caller = new Caller("test-caller", Role.OPERATE);
         return (Response.Document) router.handle(new Request(method, target, headers, "{}", caller));

@@ -36,7 +36,7 @@ class TlsListenerLimitsTest {
     private static final String GATES = TlsClient.get("/v1/gates");
     private static final String LIVEZ = TlsClient.get("/livez");
 
-    /** Never expires, even on a loaded machine. */
+    /** Long enough not to expire during a test, even on a loaded machine. */
     private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
@@ -94,7 +94,7 @@ class TlsListenerLimitsTest {
         assertTrue(response.contains(expectedMessage), response);
     }
 
-    /** The total limit is tested on the Unix socket. */
+    /** Covers the per-client limit. {@link MisbehavingClientsTest} covers the total limit. */
     @Test
     void clientConnectionLimit_evictsIdleButNotBusyConnection() throws Exception {
         openWithLowLimits();
@@ -179,7 +179,7 @@ class TlsListenerLimitsTest {
                 response -> response.startsWith("HTTP/1.1 200 "));
     }
 
-    /** The agent allows three concurrent reads in total. */
+    /** The agent allows three concurrent reads in total, and remote clients may use two of them. */
     @Test
     void readLimit_reservesOneForLocalClients() throws Exception {
         open(TlsListener.Limits.defaults());

@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Runs the basic checks of a TLS scanner, using openssl to offer weak protocols and ciphers. */
 class TlsProtocolsTest {
 
-    /** Without this, openssl refuses to offer weak options. */
+    /** A cipher list suffix that lowers the security level. Without it, openssl refuses to offer weak options. */
     private static final String ALLOW_WEAK = ":@SECLEVEL=0";
 
     /** All ciphers except the six allowed TLS 1.2 suites. */
@@ -73,7 +73,7 @@ class TlsProtocolsTest {
         }
     }
 
-    /** Tolerates a broken pipe, because openssl exits as soon as the handshake fails. */
+    /** Writes to openssl's stdin. Tolerates a broken pipe, because openssl exits as soon as the handshake fails. */
     private static void send(OutputStream stdin, String text) {
         try {
             stdin.write(text.getBytes(StandardCharsets.US_ASCII));

@@ -25,7 +25,7 @@ public final class UnixListenerFixture implements AutoCloseable {
     public static final int WORKERS = 2;
     public static final int QUEUE_SIZE = 2;
 
-    /** Never expires, even on a loaded machine. */
+    /** Long enough not to expire during a test, even on a loaded machine. */
     private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
 
     public final FakeAgentApi api = new FakeAgentApi();
@@ -38,7 +38,7 @@ public final class UnixListenerFixture implements AutoCloseable {
 
     private final ExecutorService streamPool = Executors.newCachedThreadPool();
 
-    private final ThreadPoolExecutor observers =
+    private final ThreadPoolExecutor observerPool =
             new ThreadPoolExecutor(1, 1, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(QUEUE_SIZE));
 
     private final List<RawClient> clients = new ArrayList<>();
@@ -46,7 +46,7 @@ public final class UnixListenerFixture implements AutoCloseable {
     public UnixListenerFixture(HttpServer.Limits limits) throws IOException {
         directory = Files.createTempDirectory("agent");
         socket = directory.resolve("agent.sock");
-        listener = UnixListener.open(socket, api.routes(), limits, eventLoops, workers, observers, streamPool);
+        listener = UnixListener.open(socket, api.routes(), limits, eventLoops, workers, observerPool, streamPool);
     }
 
     /** Returns the UID that the server sees for test clients. */
@@ -71,7 +71,7 @@ public final class UnixListenerFixture implements AutoCloseable {
         return limits(MAX_CONNECTIONS, LONG_TIMEOUT, Duration.ofNanos(100_000));
     }
 
-    /** Returns limits with timeouts that a test can wait for, but that still work on a loaded machine. */
+    /** Returns limits whose timeouts are short enough to wait for, but long enough for a loaded machine. */
     public static HttpServer.Limits shortTimeouts() {
         return limits(10, Duration.ofSeconds(3), Duration.ofMillis(100));
     }
@@ -116,7 +116,7 @@ public final class UnixListenerFixture implements AutoCloseable {
         }
         listener.close();
         workers.shutdownNow();
-        observers.shutdownNow();
+        observerPool.shutdownNow();
         streamPool.shutdownNow();
         awaitWorkers();
         eventLoops.shutdownGracefully(0, 5, TimeUnit.SECONDS).awaitUninterruptibly();
