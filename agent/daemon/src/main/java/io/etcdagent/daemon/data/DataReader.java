@@ -36,9 +36,10 @@ public final class DataReader {
 
     /**
      * The concurrency limits are derived from the 32 MiB heap. The agent itself needs about 10 MiB, and the 3 MiB young
-     * generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB of tables. A
-     * lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot holds almost nothing, and a watch
-     * holds one 2 MiB response. The worst case is 3 * 4.5 + 2 * 2 = 17.5 MiB.
+     * generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB of prefix
+     * statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot holds almost
+     * nothing, and a watch holds one 2 MiB response. The worst case, three scans and two watches, is 3 * 4.5 + 2 * 2 =
+     * 17.5 MiB.
      *
      * <p>Watches have a separate limit, because they can run for days and must not starve other reads.
      */
@@ -47,7 +48,7 @@ public final class DataReader {
     /** See {@link #MAX_READS}. */
     private static final int MAX_WATCHES = 2;
 
-    /** The memory budget for tables. Beyond it, the smallest tables are merged. */
+    /** The memory budget for the per-prefix statistics ("tables"). Beyond it, the smallest prefixes are merged. */
     private static final long MAX_TABLES_BYTES = 2 << 20;
 
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
@@ -97,7 +98,7 @@ public final class DataReader {
     /**
      * Lists all leases.
      *
-     * @param stale whether to return only the IDs from one member. The details are available only from the leader
+     * @param stale whether to return only the lease IDs, which any member can provide. The details are available only from the leader
      */
     public record LeasesQuery(boolean stale) implements Query {}
 
@@ -129,7 +130,11 @@ public final class DataReader {
     /** Resolves a member name or ID. An empty string selects the local member. */
     public interface MemberFinder {
 
-        /** Throws {@link EtcdException.Kind#NOT_FOUND} if there is no such member. */
+        /**
+         * Returns a connection to the member.
+         *
+         * @throws EtcdException of kind {@link EtcdException.Kind#NOT_FOUND} if there is no such member
+         */
         EtcdConnection find(String member) throws EtcdException;
     }
 
@@ -187,7 +192,7 @@ public final class DataReader {
                 (scanner, lines) -> scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
     }
 
-    /** Writes the tables largest first, each followed by its children. */
+    /** Writes the statistics of each prefix, largest first, each followed by those of its child prefixes. */
     void tables(TablesQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (scanner, lines) -> {
@@ -227,8 +232,8 @@ public final class DataReader {
     }
 
     /**
-     * Writes one batch of changes. A separate method, so that the batch can be garbage collected while {@code watch}
-     * waits for the next one.
+     * Writes one batch of changes. This is a separate method so that the batch can be garbage collected while {@code
+     * watch} waits for the next one.
      */
     private static void write(WatchBatch changes, int valueBytes, JsonLinesWriter lines)
             throws ClientDisconnectedException {
@@ -381,8 +386,8 @@ public final class DataReader {
     }
 
     /**
-     * Adds the oldest available revision, provided that the user may watch the keys. etcd reveals it only when
-     * canceling a watch that starts at a compacted revision.
+     * Adds the oldest available revision to the exception, provided that the user may watch the keys. etcd reports that
+     * revision only when it cancels a watch that starts at a compacted revision.
      */
     private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
         try (WatchStream changes =

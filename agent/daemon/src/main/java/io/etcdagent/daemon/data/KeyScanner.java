@@ -62,7 +62,7 @@ final class KeyScanner {
      * Opens a scan by reading the first page.
      *
      * @param range the range to read. Its limit is ignored
-     * @param output the output whose disconnection cancels the pending request
+     * @param output the response output. If its client disconnects, the pending request is canceled
      * @param timeout the timeout for the first page
      */
     static KeyScanner open(
@@ -106,8 +106,8 @@ final class KeyScanner {
     }
 
     /**
-     * Visits one page. A separate method, so that the page can be garbage collected while {@code scan} waits for the
-     * next one.
+     * Visits one page. This is a separate method so that the page can be garbage collected while {@code scan} waits for
+     * the next one.
      */
     private int visitPage(Visitor visitor) throws ClientDisconnectedException {
         Page current = Objects.requireNonNull(page);

@@ -15,7 +15,9 @@ import java.util.Arrays;
  */
 final class PagePlanner {
 
-    /** As in etcd's API, the lowest possible start key, or an unbounded range end. */
+    /**
+     * The key {@code \0}. In etcd's API, it is the lowest possible start key, and as a range end it means unbounded.
+     */
     static final byte[] ZERO = {0};
 
     private static final int MAX_PAGES_PER_BLOCK = 8;
@@ -45,7 +47,7 @@ final class PagePlanner {
     private byte[] from;
     private int depth;
 
-    /** The amount by which {@link #depth} decreases after a small block. Doubles with each consecutive one. */
+    /** The amount by which {@link #depth} decreases after a small block. Doubles with each consecutive small block. */
     private int depthStep = 1;
 
     private int limit;

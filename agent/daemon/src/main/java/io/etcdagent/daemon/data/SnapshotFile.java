@@ -29,7 +29,7 @@ public final class SnapshotFile {
     /** The disk space to leave free for other writers. */
     private static final long MIN_FREE_BYTES = 16L << 20;
 
-    /** Enough for 8 GiB, etcd's recommended maximum, over a network that is ten times slower than a disk. */
+    /** Long enough to transfer 8 GiB, etcd's recommended maximum database size, at about 2.5 MB/s. */
     private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(1);
 
     private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);

@@ -213,7 +213,7 @@ public final class AgentMetrics {
     static void writeMeasurements(PrometheusText page, NodeMeasurements measurements) {
         page.put("etcd_agent_etcd_metrics_up", measurements.latestEtcdMetrics().isPresent());
         measurements.latestEtcdMetrics().ifPresent(metrics -> writeEtcdMetrics(page, metrics));
-        // Negative if there is no quota.
+        // The quota is negative if it is disabled.
         measurements.quota().stream()
                 .filter(bytes -> bytes > 0)
                 .forEach(bytes -> page.put("etcd_agent_quota_bytes", bytes));
@@ -255,7 +255,7 @@ public final class AgentMetrics {
                 long since = Instant.parse(record.since()).getEpochSecond();
                 page.put("etcd_agent_disruption_start_timestamp_seconds", since, name, id, kind);
             } catch (DateTimeException ignored) {
-                // The timestamp is from another agent version. The disruption itself is still reported above.
+                // Another agent version may use a different timestamp format. Only the start time is omitted.
             }
         }
     }

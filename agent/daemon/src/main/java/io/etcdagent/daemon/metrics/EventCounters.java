@@ -29,7 +29,7 @@ import java.util.stream.DoubleStream;
 import java.util.stream.Stream;
 
 /**
- * Counts operations and gate refusals since the agent started, and times claims on the restart lock. Thread-safe.
+ * Counts operations and gate refusals since the agent started, and measures how long the restart lock is awaited and held. Thread-safe.
  *
  * <p>All counters are initialized to 0, so that Prometheus sees the first event as an increase.
  */
@@ -145,7 +145,7 @@ public final class EventCounters {
         }
     }
 
-    /** Returns a factory of listeners that time claims on the restart lock. */
+    /** Returns a factory of listeners that measure how long the restart lock is awaited and held. */
     public Supplier<RestartLock.Listener> lockListenerFactory() {
         return ClaimTimer::new;
     }

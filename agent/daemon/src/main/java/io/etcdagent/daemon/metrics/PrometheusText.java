@@ -20,7 +20,7 @@ final class PrometheusText {
     /** The series limit per metric, which is several times what a nine-member cluster needs. */
     static final int MAX_SERIES = 512;
 
-    /** In UTF-16 code units. Enough for any realistic path or URL. */
+    /** The maximum length of a label value in UTF-16 code units, which is enough for any realistic path or URL. */
     static final int MAX_LABEL_LENGTH = 256;
 
     private static final Map<String, Metric> METRICS =

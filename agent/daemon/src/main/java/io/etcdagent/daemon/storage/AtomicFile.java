@@ -48,8 +48,9 @@ public final class AtomicFile {
     }
 
     /**
-     * Overwrites the file in place, for directories that the agent cannot write to. A crash may leave a prefix of the
-     * new content followed by the rest of the old, so only a common prefix is guaranteed to be intact.
+     * Overwrites the file in place, for use in directories that the agent cannot write to. This is not atomic: a crash
+     * may leave the start of the new content followed by the rest of the old. Only a prefix that both versions share is
+     * guaranteed to be intact.
      */
     public void overwrite(String content) throws IOException {
         writeAndSync(path, content, StandardOpenOption.WRITE, LinkOption.NOFOLLOW_LINKS);

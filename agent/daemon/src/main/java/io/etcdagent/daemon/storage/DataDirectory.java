@@ -59,7 +59,7 @@ public final class DataDirectory {
 
     /**
      * Returns the renames that move the member's data aside, or an empty list if there is no data. The result for a
-     * given member and time is the same even if some renames have already happened. The database is moved before the
+     * given member and time is the same even if some of the renames have already been performed. The database is moved before the
      * WAL: etcd refuses to start with a WAL but no database, whereas it would create a new WAL for an old database.
      *
      * @throws IOException if the data cannot be moved. The message includes the remedy
@@ -111,8 +111,8 @@ public final class DataDirectory {
     }
 
     /**
-     * Returns whether the directory is a mount point and thus cannot be renamed. This includes the {@code
-     * ReadWritePaths=} of the agent's service.
+     * Returns whether the directory is a mount point and thus cannot be renamed. The directories in the {@code
+     * ReadWritePaths=} of the agent's service are mount points too.
      *
      * @param directory a path without symbolic links
      */
@@ -135,8 +135,7 @@ public final class DataDirectory {
     public void moveAside(List<Rename> plan) throws IOException {
         for (Rename rename : plan) {
             if (!exists(rename.to())) {
-                // An atomic move never falls back to copying. It would replace an existing target, hence the check
-                // above.
+                // ATOMIC_MOVE never falls back to copying, but would replace an existing target, hence the check above.
                 Files.move(rename.from(), rename.to(), StandardCopyOption.ATOMIC_MOVE);
                 log.info("Moved {} to {}", rename.from(), rename.to());
             } else if (exists(rename.from())) {

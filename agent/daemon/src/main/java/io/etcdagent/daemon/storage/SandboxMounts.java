@@ -20,8 +20,8 @@ public final class SandboxMounts {
     }
 
     /**
-     * Captures the directories that are currently writable or do not exist yet. Directories that are already read-only
-     * are ignored.
+     * Records which of the data directory and its parent are mounted writable in the sandbox or do not exist yet.
+     * Directories that are already read-only are ignored.
      */
     public static SandboxMounts capture(Path dataDirectory) {
         return new SandboxMounts(Stream.of(AtomicFile.requireParent(dataDirectory), dataDirectory)

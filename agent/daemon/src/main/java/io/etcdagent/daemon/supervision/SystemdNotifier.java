@@ -37,7 +37,7 @@ public final class SystemdNotifier {
         /**
          * Parses the environment variables.
          *
-         * @param pid the ID of this process. The variables may have been inherited from a different watched process
+         * @param pid the ID of this process. If {@code WATCHDOG_PID} names another process, the watchdog is disabled
          */
         public static Environment of(Map<String, String> variables, long pid) {
             Optional<String> socket =

@@ -63,7 +63,7 @@ public final class Watchdog implements AutoCloseable {
      *
      * @param systemd sends {@code NAME=VALUE} lines as in sd_notify(3)
      * @param timeout systemd's watchdog timeout, or empty if it is disabled
-     * @param eventLoop the control socket's event loop. The agent is ready once it and a worker have each run a task
+     * @param eventLoop the control socket's event loop. The agent is ready once the event loop and a worker have each run a task
      * @param stallTimeout {@link #STALL_TIMEOUT}, except in tests
      * @param otherThreads the other essential threads by name prefix, each with a non-blocking supplier of the time
      *     since its last progress
@@ -205,10 +205,11 @@ public final class Watchdog implements AutoCloseable {
                     hasRun = true;
                     queued = false;
                 });
-                // Measure from now, in case the host was suspended.
+                // Restart the stall timer on submission, so that time spent with the host suspended does not count as a
+                // stall.
                 heartbeat.recordProgress();
             } catch (RejectedExecutionException e) {
-                // While the queue is full, completed requests show progress.
+                // The queue is full. Until it drains, poll() detects progress from the number of completed requests.
                 queued = false;
             }
         }

@@ -9,7 +9,7 @@ public final class Heartbeat {
     private final LongSupplier nanoClock;
     private volatile long lastProgressNanos;
 
-    /** Creates a heartbeat whose last progress is now. */
+    /** Creates a heartbeat, and records the current time as the last progress. */
     public Heartbeat(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
         this.lastProgressNanos = nanoClock.getAsLong();

@@ -57,7 +57,7 @@ public final class Loop implements AutoCloseable {
     private void runLoop() {
         try {
             while (true) {
-                // Consume pending wake-ups, which this run satisfies.
+                // Discard pending wake-ups, because the task is about to run anyway.
                 wakeUp.await(Duration.ZERO);
                 if (closed) {
                     return;

@@ -6,8 +6,8 @@ import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
- * Repeats a probe until it succeeds or a deadline passes. The probe runs at least once, and a final time if the
- * deadline passes during a sleep. Immutable.
+ * Repeats a probe until it succeeds or a deadline passes. The probe runs at least once. If the deadline passes during a
+ * sleep, it runs once more. Immutable.
  */
 public final class Poller {
 

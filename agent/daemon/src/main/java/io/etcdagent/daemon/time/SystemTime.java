@@ -6,7 +6,7 @@ import java.time.Instant;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
-/** The system's real clocks and threads. */
+/** The {@link Time} implementation that uses the system clocks and real threads. */
 public class SystemTime implements Time {
 
     private final Clock clock = Clock.systemUTC();

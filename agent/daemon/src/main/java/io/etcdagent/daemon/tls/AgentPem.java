@@ -4,7 +4,7 @@ import io.etcdagent.daemon.storage.ReadAccess;
 import io.etcdagent.protocol.tls.PemFile;
 import java.nio.file.Path;
 
-/** Opens PEM files with error messages specific to the agent's user. */
+/** Creates {@link PemFile}s whose permission errors name the agent's user. */
 public final class AgentPem {
 
     private AgentPem() {}

@@ -115,7 +115,7 @@ public final class FileReloader<T> {
         }
         try {
             T loaded = loader.load();
-            // Files that changed during the load may be a mix of old and new; leave them to the next check.
+            // If the files changed during the load, the result may mix old and new ones. Retry on the next check.
             if (currentVersions().equals(versions)) {
                 loadedVersions = versions;
                 state = new State<>(state.generation() + 1, Optional.of(loaded), Optional.empty());

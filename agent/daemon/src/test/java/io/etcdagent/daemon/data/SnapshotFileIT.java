@@ -41,7 +41,7 @@ class SnapshotFileIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(10);
 
-    /** Enough data for many chunks, and for many times gRPC's flow control window. */
+    /** Enough values for a snapshot that has many chunks and is many times larger than gRPC's flow control window. */
     private static final int VALUES = 60;
 
     private static LocalCluster cluster;
@@ -237,7 +237,7 @@ class SnapshotFileIT {
         }
     }
 
-    /** Database files are often larger than the agent's heap. */
+    /** Backpressure is essential, because database files are often larger than the agent's heap. */
     @Test
     void take_slowReceiver_appliesBackpressure() throws Exception {
         CountDownLatch started = new CountDownLatch(1);

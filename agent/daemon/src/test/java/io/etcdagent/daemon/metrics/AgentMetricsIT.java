@@ -101,7 +101,7 @@ class AgentMetricsIT {
         assertEquals(
                 List.of(),
                 exposition.findAll("etcd_agent_member_raft_index", "member_id", M2),
-                "a different member responds at its address");
+                "m2 has no status, because m1 responds at its address");
         assertEquals(1, exposition.value("etcd_agent_alarm", "member", "m2", "alarm", "NOSPACE"));
         assertEquals(1, exposition.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
         assertEquals(0, exposition.value("etcd_agent_cluster_verdict", "verdict", "healthy"));

@@ -124,7 +124,7 @@ class DataDirectoryTest {
 
         assertEquals(List.of(new Rename(member(), movedPath(member())), new Rename(wal, movedPath(wal))), plan);
         assertEquals("log", Files.readString(movedPath(wal).resolve("0-0.wal")));
-        assertFalse(Files.exists(wal), "etcd recreates the WAL directory");
+        assertFalse(Files.exists(wal), "the WAL directory must be left for etcd to recreate");
     }
 
     @Test
@@ -135,7 +135,10 @@ class DataDirectoryTest {
         assertEquals(List.of(new Rename(member(), movedPath(member()))), createPlan(Optional.of(wal)));
     }
 
-    /** The WAL cannot be moved into a subdirectory instead, because etcd would delete that subdirectory. */
+    /**
+     * Moving the WAL into a subdirectory of the mount point is not an option, because etcd would delete that
+     * subdirectory.
+     */
     @Test
     void plan_walIsMountPoint_throwsAndMovesNothing() throws Exception {
         wal = root.resolve("my log/wal");

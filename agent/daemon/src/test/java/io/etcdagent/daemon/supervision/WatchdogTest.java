@@ -159,7 +159,7 @@ class WatchdogTest {
     private void exceedStallTimeout(ThreadPoolExecutor healthyExecutor) {
         watchdog.poll();
         now.addAndGet(WATCHDOG_TIMEOUT.toNanos());
-        // At most one of these tasks is from the previous poll.
+        // Wait for a second completed task, because the first may be the probe from the previous poll.
         Await.until("the healthy executor runs a probe", AWAIT_TIMEOUT, () -> {
             watchdog.poll();
             return healthyExecutor.getCompletedTaskCount() > 1;
