@@ -12,8 +12,8 @@ import java.util.List;
  * Aggregates key counts and sizes by prefix, like du(1). Keys must be added in sorted order, so a prefix is complete as
  * soon as a key outside it arrives, and no keys need to be retained.
  *
- * <p>Prefixes end with a {@code /}; a leading slash alone is not a prefix. The prefixes of {@code /registry/pods/a/b} are {@code
- * /registry/}, {@code /registry/pods/} and {@code /registry/pods/a/}.
+ * <p>Prefixes end with a {@code /}; a leading slash alone is not a prefix. The prefixes of {@code /registry/pods/a/b}
+ * are {@code /registry/}, {@code /registry/pods/} and {@code /registry/pods/a/}.
  *
  * <p>To bound memory use, the smallest completed prefixes are folded into one summary entry per parent. The totals of
  * the remaining prefixes stay exact.

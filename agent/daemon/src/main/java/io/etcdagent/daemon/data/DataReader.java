@@ -98,7 +98,8 @@ public final class DataReader {
     /**
      * Lists all leases.
      *
-     * @param stale whether to return only the lease IDs, which any member can provide. The details are available only from the leader
+     * @param stale whether to return only the lease IDs, which any member can provide. The details are available only
+     *     from the leader
      */
     public record LeasesQuery(boolean stale) implements Query {}
 

@@ -29,7 +29,8 @@ import java.util.stream.DoubleStream;
 import java.util.stream.Stream;
 
 /**
- * Counts operations and gate refusals since the agent started, and measures how long the restart lock is awaited and held. Thread-safe.
+ * Counts operations and gate refusals since the agent started, and measures how long the restart lock is awaited and
+ * held. Thread-safe.
  *
  * <p>All counters are initialized to 0, so that Prometheus sees the first event as an increase.
  */

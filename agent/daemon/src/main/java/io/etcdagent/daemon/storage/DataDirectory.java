@@ -59,8 +59,9 @@ public final class DataDirectory {
 
     /**
      * Returns the renames that move the member's data aside, or an empty list if there is no data. The result for a
-     * given member and time is the same even if some of the renames have already been performed. The database is moved before the
-     * WAL: etcd refuses to start with a WAL but no database, whereas it would create a new WAL for an old database.
+     * given member and time is the same even if some of the renames have already been performed. The database is moved
+     * before the WAL: etcd refuses to start with a WAL but no database, whereas it would create a new WAL for an old
+     * database.
      *
      * @throws IOException if the data cannot be moved. The message includes the remedy
      */

@@ -63,7 +63,8 @@ public final class Watchdog implements AutoCloseable {
      *
      * @param systemd sends {@code NAME=VALUE} lines as in sd_notify(3)
      * @param timeout systemd's watchdog timeout, or empty if it is disabled
-     * @param eventLoop the control socket's event loop. The agent is ready once the event loop and a worker have each run a task
+     * @param eventLoop the control socket's event loop. The agent is ready once the event loop and a worker have each
+     *     run a task
      * @param stallTimeout {@link #STALL_TIMEOUT}, except in tests
      * @param otherThreads the other essential threads by name prefix, each with a non-blocking supplier of the time
      *     since its last progress

@@ -23,12 +23,12 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A read-only view of a bbolt file. Each bucket is a B+ tree, and the latest valid meta page points to the
- * root bucket. The format is defined in bbolt's {@code internal/common} package. The file is not locked, so etcd may have it open. Not
- * thread-safe.
+ * root bucket. The format is defined in bbolt's {@code internal/common} package. The file is not locked, so etcd may
+ * have it open. Not thread-safe.
  *
- * <p>bbolt is copy-on-write: a commit writes new pages and then overwrites the older meta page, and freed pages are reused only by
- * a later transaction. If both meta pages are unchanged after reading, everything read therefore belongs to one commit,
- * and any corruption found is real. See {@link #isUnchanged}.
+ * <p>bbolt is copy-on-write: a commit writes new pages and then overwrites the older meta page, and freed pages are
+ * reused only by a later transaction. If both meta pages are unchanged after reading, everything read therefore belongs
+ * to one commit, and any corruption found is real. See {@link #isUnchanged}.
  */
 public final class BoltFile implements Closeable {
 

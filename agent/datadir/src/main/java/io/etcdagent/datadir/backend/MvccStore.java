@@ -315,7 +315,10 @@ public final class MvccStore {
         return check(() -> {});
     }
 
-    /** Like {@link #check()}, but calls {@code beforeEntry} before each entry. The callback may throw to abort the check. */
+    /**
+     * Like {@link #check()}, but calls {@code beforeEntry} before each entry. The callback may throw to abort the
+     * check.
+     */
     public BoltCheck.CheckResult check(Runnable beforeEntry) throws IOException {
         return BoltCheck.of(file, (bucket, key, value) -> {
             beforeEntry.run();

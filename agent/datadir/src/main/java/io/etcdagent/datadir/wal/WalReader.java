@@ -27,8 +27,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Reads a WAL record by record without modifying it, following etcd's startup logic (see etcd's
- * {@code server/storage/wal} package). Like etcd, it stops at the first corruption. Memory use is bounded regardless of the
- * lengths in the file. Not thread-safe.
+ * {@code server/storage/wal} package). Like etcd, it stops at the first corruption. Memory use is bounded regardless of
+ * the lengths in the file. Not thread-safe.
  *
  * <p>If etcd is running, an incomplete final record may be a write in progress. It is retried a few times, and then
  * treated as the end of the WAL rather than as corruption.
