@@ -1007,6 +1007,18 @@ components:
           type: array
           description: The reasons why the cluster is not healthy, one sentence each.
           items: { type: string }
+        failureTolerance: { $ref: "#/components/schemas/FailureTolerance" }
+
+    FailureTolerance:
+      description: >-
+        How many more members can fail before the cluster loses its quorum. Learners do not count. Absent if the cluster
+        is unavailable.
+      type: object
+      required: [members, voters, healthyVoters]
+      properties:
+        members: { type: integer, format: int32, description: The number of healthy voters in excess of the quorum. }
+        voters: { type: integer, format: int32 }
+        healthyVoters: { type: integer, format: int32 }
 
     NodeHealth:
       description: The health of this node and its agent.

@@ -57,9 +57,14 @@ public record HealthReport(
      *
      * @param id the cluster ID, or null until a member has reported it
      * @param reasons the reasons why the cluster is not healthy, most severe first
+     * @param failureTolerance null if the cluster is unavailable
      */
     @Json
-    public record ClusterHealth(@Nullable String id, Verdict verdict, List<String> reasons) {}
+    public record ClusterHealth(
+            @Nullable String id,
+            Verdict verdict,
+            List<String> reasons,
+            @Nullable FailureTolerance failureTolerance) {}
 
     /**
      * The result of probing a member directly.

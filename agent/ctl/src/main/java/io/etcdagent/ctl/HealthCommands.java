@@ -8,6 +8,7 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
@@ -75,6 +76,10 @@ final class HealthCommands {
             lines.addAll(formatMaintenance(report.disruption(), report.rollout()));
             lines.add("");
             lines.addAll(formatMembers(report.members(), report.cluster().reasons()));
+            FailureTolerance tolerance = report.cluster().failureTolerance();
+            if (tolerance != null) {
+                lines.add(tolerance.describe());
+            }
             lines.addAll(detail ? formatAllChecks(report.checks()) : formatWarnings(unreportedChecks(report)));
             lines.addAll(formatNextSteps(report.node(), report.disruption(), report.rollout()));
             return lines;
@@ -213,7 +218,9 @@ final class HealthCommands {
         List<String> reasons = cluster.reasons().stream()
                 .filter(reason -> !reason.contains(disruption.operation()))
                 .toList();
-        return reasons.isEmpty() ? cluster : new ClusterHealth(cluster.id(), cluster.verdict(), reasons);
+        return reasons.isEmpty()
+                ? cluster
+                : new ClusterHealth(cluster.id(), cluster.verdict(), reasons, cluster.failureTolerance());
     }
 
     private static List<String> formatCluster(ClusterHealth cluster, Set<String> printedReasons) {

@@ -89,7 +89,7 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void health_unhealthyAndUnstartedMembers_areListed() throws IOException {
-        ClusterHealth cluster = new ClusterHealth("cdf8", Verdict.DEGRADED, List.of("2 members are not healthy"));
+        ClusterHealth cluster = new ClusterHealth("cdf8", Verdict.DEGRADED, List.of("2 members are not healthy"), null);
         startAgent(json(
                 new HealthReport(cluster, List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), HEALTHY_NODE, null, null)));
 

@@ -44,7 +44,7 @@ final class ResponseFixtures {
     static final Script REFUSAL = FakeAgent.problem(
             409, Problem.of("/problems/refused-by-gate", "Refused", 409, "Refused.", List.of(FAILED_GATE)));
 
-    static final ClusterHealth HEALTHY_CLUSTER = new ClusterHealth("cdf8", Verdict.HEALTHY, List.of());
+    static final ClusterHealth HEALTHY_CLUSTER = new ClusterHealth("cdf8", Verdict.HEALTHY, List.of(), null);
     static final NodeHealth HEALTHY_NODE = node(
             Verdict.HEALTHY,
             List.of(),

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.TlsFailure;
+import io.etcdagent.protocol.FailureTolerance;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -292,6 +293,23 @@ public record ClusterView(
         return members.map(MemberList::voters).orElse(List.of()).stream()
                 .filter(this::isServing)
                 .toList();
+    }
+    /** Returns the failure tolerance of the current member list. */
+    public FailureTolerance failureTolerance() {
+        return failureTolerance(members.map(MemberList::voters).orElse(List.of()));
+    }
+
+    /** Returns the failure tolerance that would remain after the member is removed. */
+    public FailureTolerance failureToleranceWithout(MemberId removed) {
+        return failureTolerance(members.map(MemberList::voters).orElse(List.of()).stream()
+                .filter(voter -> !voter.id().equals(removed))
+                .toList());
+    }
+
+    private FailureTolerance failureTolerance(List<Member> voters) {
+        long healthyVoters =
+                voters.stream().filter(voter -> problems(voter).isEmpty()).count();
+        return FailureTolerance.of(voters.size(), (int) healthyVoters);
     }
 
     /** Returns the local member, or empty if it is unknown or not on the member list. */

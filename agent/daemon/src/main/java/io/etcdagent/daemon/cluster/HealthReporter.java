@@ -103,7 +103,8 @@ public final class HealthReporter {
                     null,
                     Verdict.UNAVAILABLE,
                     Stream.concat(Stream.of(noMemberList), additional.cluster().stream())
-                            .toList());
+                            .toList(),
+                    null);
         }
         List<String> reasons = new ArrayList<>(clusterWideFindings(view));
         boolean available = !view.servingVoters().isEmpty();
@@ -137,7 +138,10 @@ public final class HealthReporter {
         additional.cluster().ifPresent(reasons::add);
         Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         return new ClusterHealth(
-                list.clusterId().hex(), available ? verdictIfAvailable : Verdict.UNAVAILABLE, List.copyOf(reasons));
+                list.clusterId().hex(),
+                available ? verdictIfAvailable : Verdict.UNAVAILABLE,
+                List.copyOf(reasons),
+                available ? view.failureTolerance() : null);
     }
 
     /**

@@ -155,6 +155,9 @@ public final class AgentMetrics {
         page.put("etcd_agent_cluster_members", voters, "voter");
         page.put("etcd_agent_cluster_members", list.members().size() - voters, "learner");
         page.put("etcd_agent_cluster_quorum_members", list.quorum());
+        page.put(
+                "etcd_agent_cluster_failure_tolerance_members",
+                cluster.failureTolerance().members());
         page.put("etcd_agent_member_list_age_seconds", cluster.listAge());
         Map<Member, MemberStatus> statuses = cluster.statusByMember();
         double commitIndex = statuses.values().stream()

@@ -33,6 +33,8 @@ public record Metric(String type, String name, List<String> labels, String help)
                 Number of members by role (voter or learner).
             gauge etcd_agent_cluster_quorum_members
                 Number of voters required for a quorum.
+            gauge etcd_agent_cluster_failure_tolerance_members
+                Number of additional members that can fail before the cluster loses its quorum.
             gauge etcd_agent_member_list_age_seconds
                 Time since a quorum confirmed the member list, as of the last check. 0 if that check confirmed it.
             gauge etcd_agent_member_info{member, member_id, version}

@@ -13,6 +13,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
@@ -85,7 +86,7 @@ public final class Samples {
 
     static HealthReport health(Verdict node, Verdict cluster, boolean stale) {
         return new HealthReport(
-                new ClusterHealth("cdf818194e3a8c32", cluster, List.of("cluster reason")),
+                new ClusterHealth("cdf818194e3a8c32", cluster, List.of("cluster reason"), null),
                 List.of(),
                 node(node, stale),
                 null,
@@ -95,7 +96,7 @@ public final class Samples {
     public static HealthReport degradedHealth(String reason) {
         HealthReport report = health(Verdict.DEGRADED, Verdict.DEGRADED, false);
         return new HealthReport(
-                new ClusterHealth("cdf818194e3a8c32", Verdict.DEGRADED, List.of(reason)),
+                new ClusterHealth("cdf818194e3a8c32", Verdict.DEGRADED, List.of(reason), FailureTolerance.of(3, 2)),
                 report.members(),
                 report.node(),
                 null,
@@ -126,7 +127,7 @@ public final class Samples {
     static NodeView nodeView() {
         return new NodeView(
                 node(Verdict.HEALTHY, false),
-                new ClusterHealth("cdf818194e3a8c32", Verdict.HEALTHY, List.of()),
+                new ClusterHealth("cdf818194e3a8c32", Verdict.HEALTHY, List.of(), FailureTolerance.of(3, 3)),
                 null,
                 null,
                 null,

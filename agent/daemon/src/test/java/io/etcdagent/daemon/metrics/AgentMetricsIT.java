@@ -94,6 +94,7 @@ class AgentMetricsIT {
                 1, exposition.value("etcd_agent_node_info", "cluster_id", cluster, "member", "m1", "member_id", M1));
         assertEquals(1, exposition.value("etcd_agent_cluster_members", "role", "learner"));
         assertEquals(1, exposition.value("etcd_agent_cluster_quorum_members"));
+        assertEquals(0, exposition.value("etcd_agent_cluster_failure_tolerance_members"));
         assertEquals(90, exposition.value("etcd_agent_member_raft_applied_index", "member_id", M1));
         assertEquals(10, exposition.value("etcd_agent_member_raft_lag_entries", "member_id", M1));
         assertEquals(1, exposition.value("etcd_agent_member_is_learner", "member_id", M2));

@@ -103,7 +103,11 @@ class StatusLineTest {
         UnitView unit =
                 new UnitView("etcd.service", "systemd", state, subState, "invocation-1", Samples.TIME, 42, "success");
         return new HealthReport(
-                new ClusterHealth("c1", verdict, List.of(reasons)), List.of(), node(unit, Duration.ZERO), null, null);
+                new ClusterHealth("c1", verdict, List.of(reasons), null),
+                List.of(),
+                node(unit, Duration.ZERO),
+                null,
+                null);
     }
 
     private static NodeHealth node(UnitView unit, Duration age) {

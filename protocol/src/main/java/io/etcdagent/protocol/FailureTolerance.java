@@ -1,0 +1,29 @@
+package io.etcdagent.protocol;
+
+import io.avaje.jsonb.Json;
+
+/**
+ * How many more members can fail before the cluster loses its quorum. Learners do not count.
+ *
+ * @param members the number of healthy voters in excess of the quorum, and never negative
+ */
+@Json
+public record FailureTolerance(int members, int voters, int healthyVoters) {
+
+    /** Calculates the tolerance. The quorum is a majority of all voters, including the unhealthy ones. */
+    public static FailureTolerance of(int voters, int healthyVoters) {
+        int quorum = voters / 2 + 1;
+        return new FailureTolerance(Math.max(0, healthyVoters - quorum), voters, healthyVoters);
+    }
+
+    /** Returns a sentence such as "The cluster can lose 1 member (3 of 3 voters healthy)." */
+    public String describe() {
+        String tolerance = switch (members) {
+            case 0 -> "cannot lose any member";
+            case 1 -> "can lose 1 member";
+            default -> "can lose " + members + " members";
+        };
+        return "The cluster " + tolerance + " (" + healthyVoters + " of " + voters
+                + (voters == 1 ? " voter" : " voters") + " healthy).";
+    }
+}
