@@ -19,6 +19,7 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.discovery.PeerUrlChange;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisId;
 import java.util.List;
@@ -301,7 +302,8 @@ final class FailureCatalog {
                     .logPatterns("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
                     .describe("{member} is configured to listen on an address that this host does not have.")
                     .nextStep("List the host's addresses: ip -br address")
-                    .nextStep("Correct etcd's listen URLs: {settings}")
+                    .nextStep("Correct etcd's listen and advertise URLs: {settings}")
+                    .nextStep("If the peer URL has changed, update the member list: " + PeerUrlChange.UPDATE_COMMAND)
                     .suggestStart()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)

@@ -7,7 +7,7 @@ import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.EtcdCommand;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.NextStart;
-import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.discovery.PeerUrlChange;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.UrlHost;
@@ -23,7 +23,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -225,18 +224,21 @@ public final class HostPreflight implements Preflight {
         if (member.isEmpty()) {
             return List.of();
         }
-        List<URI> listedUrls = member.get().peerUrls();
-        SourcedValue<List<URI>> advertisedUrls = nextStart.settings().urls("initial-advertise-peer-urls");
-        if (nextStart.settings().isSet("initial-advertise-peer-urls")
-                && !advertisedUrls.value().isEmpty()
-                && Collections.disjoint(listedUrls, advertisedUrls.value())) {
+        PeerUrlChange change =
+                PeerUrlChange.find(member.get(), nextStart.settings()).orElse(null);
+        if (change != null) {
+            boolean inEffect = !change.isPossibleAlias()
+                    && nextStart
+                            .runningSettings()
+                            .flatMap(running -> PeerUrlChange.find(member.get(), running))
+                            .isPresent();
             return List.of(new PreflightFinding(
-                    Kind.PEER_URL_MISMATCH,
-                    "The member list has " + joinUrls(listedUrls) + " for this member, but " + advertisedUrls.source()
-                            + " is " + joinUrls(advertisedUrls.value()) + ".",
-                    "Revert the setting. If the address has changed, update the member: etcdctl member update "
-                            + member.get().id().hex() + " --peer-urls=" + joinUrls(advertisedUrls.value())));
+                    inEffect ? Kind.PEER_URL_OUTDATED : Kind.PEER_URL_MISMATCH,
+                    change.describe(),
+                    "If the setting is wrong, revert it. If the address has changed, run: "
+                            + PeerUrlChange.UPDATE_COMMAND));
         }
+        List<URI> listedUrls = member.get().peerUrls();
         // Only a change is reported, because NAT or a proxy may explain a constant difference.
         if (nextStart.runningSettings().isPresent()
                 && listensOn(nextStart.runningSettings().get(), listedUrls)

@@ -1,0 +1,61 @@
+package io.etcdagent.daemon.discovery;
+
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.UrlHost;
+import java.net.URI;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+
+/**
+ * A member whose settings advertise none of the peer URLs in its member list entry. etcd publishes its client URLs at
+ * every start, but its peer URLs change only through a member update. Until then, peers keep dialing the listed URLs.
+ *
+ * @param member the entry in the member list
+ * @param configuredUrls the value of {@code initial-advertise-peer-urls}
+ */
+public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrls) {
+
+    /** The command that applies the change to the member list. */
+    public static final String UPDATE_COMMAND = "etcd-agentctl update-peer-url";
+
+    private static final String SETTING = "initial-advertise-peer-urls";
+    private static final Pattern IP_ADDRESS = Pattern.compile("[\\d.]+|\\[.*]");
+
+    /** Compares the entry with the settings. Returns empty if they share a URL, or if the setting is absent. */
+    public static Optional<PeerUrlChange> find(Member member, EtcdSettings settings) {
+        SourcedValue<List<URI>> configuredUrls = settings.urls(SETTING);
+        boolean changed = settings.isSet(SETTING)
+                && !configuredUrls.value().isEmpty()
+                && Collections.disjoint(member.peerUrls(), configuredUrls.value());
+        return changed ? Optional.of(new PeerUrlChange(member, configuredUrls)) : Optional.empty();
+    }
+
+    /**
+     * Returns whether a listed URL may be another spelling of a configured one. etcd resolves host names when it
+     * compares peer URLs at bootstrap, so one side may have a host name where the other has its IP address.
+     */
+    public boolean isPossibleAlias() {
+        return member.peerUrls().stream()
+                .anyMatch(listed -> configuredUrls.value().stream()
+                        .anyMatch(configured -> listed.getScheme().equals(configured.getScheme())
+                                && UrlHost.port(listed) == UrlHost.port(configured)
+                                && hasIpAddress(listed) != hasIpAddress(configured)));
+    }
+
+    private static boolean hasIpAddress(URI url) {
+        return IP_ADDRESS.matcher(UrlHost.of(url)).matches();
+    }
+
+    /** Returns a sentence with both sets of URLs and the source of the setting. */
+    public String describe() {
+        return "The member list has the peer URL " + join(member.peerUrls()) + " for " + member.label() + ", but "
+                + configuredUrls.source() + " is " + join(configuredUrls.value()) + ".";
+    }
+
+    private static String join(List<URI> urls) {
+        return urls.stream().map(URI::toString).collect(Collectors.joining(","));
+    }
+}
