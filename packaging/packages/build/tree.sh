@@ -41,8 +41,7 @@ install_file() {
 install_units() {
     local unit
     for unit in etcd-agent.service etcd-agent-rescue.service etcd-agent-rescue.timer etcd-agent-hook@.service \
-        etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-reboot-lock.service \
-        etcd.service.d/etcd-agent.conf; do
+        etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-reboot-lock.service; do
         install_file 0644 "$units/$unit" "/usr/lib/systemd/system/$unit"
     done
     install_file 0644 "$units/etcd-agent.sysusers" /usr/lib/sysusers.d/etcd-agent.conf

@@ -887,11 +887,11 @@ components:
     Phase:
       description: |
         The phases of an operation, in execution order. A defragmentation runs defragment instead of rescue-timer through
-        start. clear-alarm runs check, record, compact, defragment and cleanup. snapshot, remove, move-aside, add,
+        start. clear-alarm runs check, record, compact, defragment and cleanup. snapshot, remove, add, bootstrap, move-aside,
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
         cleanup.
       type: string
-      enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, remove, move-aside, add, start, catch-up, promote, verify, compare, cleanup]
+      enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
 
     OperationKind:
       description: |
@@ -1146,7 +1146,7 @@ components:
         [unit-known, cluster-reachable, all-members-started, others-healthy, quorum-without-me, no-alarm,
          no-learner-joining, one-leader, caught-up, no-other-disruption, lock-available, same-member, peer-tls, disk-space,
          next-start, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
-         settled, member-identified, member-dead, join-settings, data-directory, data-unusable, no-quorum, members-lost,
+         settled, member-identified, member-dead, etcd-binary, data-directory, data-unusable, no-quorum, members-lost,
          data-source, intact-data, wal-applied, latest-data, confirmed, nospace-active, no-other-alarm,
          all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, no-other-rollout]
 

@@ -81,6 +81,7 @@ public enum DiagnosisId implements WireEnum {
 
     // Reported by the preflight
     NEXT_START,
+    START_BLOCKED,
 
     // Reported when a node joins a cluster that replaced its own
     CLUSTER_REPLACED,

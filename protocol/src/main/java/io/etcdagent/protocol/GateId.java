@@ -40,7 +40,7 @@ public enum GateId implements WireEnum {
     // Before a recovery
     MEMBER_IDENTIFIED,
     MEMBER_DEAD,
-    JOIN_SETTINGS,
+    ETCD_BINARY,
     DATA_DIRECTORY,
     DATA_UNUSABLE,
 

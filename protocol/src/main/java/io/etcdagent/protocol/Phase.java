@@ -35,11 +35,14 @@ public enum Phase implements WireEnum {
     /** Remove the failed member from the cluster (recovery only). */
     REMOVE,
 
-    /** Move the old data aside (recovery and rebuild only). */
-    MOVE_ASIDE,
-
-    /** Add this node to the cluster as a new member (recovery only). */
+    /** Add this node to the cluster as a new member (recovery and join only). */
     ADD,
+
+    /** Copy the cluster's data into a staging directory with a temporary etcd (recovery and join only). */
+    BOOTSTRAP,
+
+    /** Move the old data aside, and install the staged data if there is any. */
+    MOVE_ASIDE,
 
     /** Start etcd. */
     START,

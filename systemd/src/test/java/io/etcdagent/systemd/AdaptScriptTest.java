@@ -27,7 +27,7 @@ class AdaptScriptTest {
             Path.of("src/main/units/etcd-agent-adapt").toAbsolutePath();
     private static final String AGENT_DROP_IN = "etc/systemd/system/etcd-agent.service.d/10-etcd.conf";
     private static final String RESCUE_DROP_IN = "etc/systemd/system/etcd-agent-rescue.service.d/10-etcd.conf";
-    private static final String JOIN_TMPFILES = "etc/tmpfiles.d/etcd-agent-join.conf";
+
     private static final String POLKIT_RULE = "etc/polkit-1/rules.d/50-etcd-agent.rules";
 
     @TempDir
@@ -56,7 +56,7 @@ class AdaptScriptTest {
     void adapt_debianUnit_writesUserAndPolkitRule() throws Exception {
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(POLKIT_RULE, AGENT_DROP_IN, JOIN_TMPFILES), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, AGENT_DROP_IN), generatedFiles());
         assertTrue(read(AGENT_DROP_IN).contains("\n[Service]\nUser=etcd\n"), read(AGENT_DROP_IN));
         assertTrue(read(POLKIT_RULE).contains("subject.user != \"etcd\""), read(POLKIT_RULE));
         assertTrue(read(POLKIT_RULE).contains("[\"etcd.service\", \"etcd-agent-rescue.timer\"]"), read(POLKIT_RULE));
@@ -120,7 +120,7 @@ class AdaptScriptTest {
 
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(AGENT_DROP_IN, JOIN_TMPFILES), generatedFiles());
+        assertEquals(List.of(AGENT_DROP_IN), generatedFiles());
         assertTrue(
                 read(AGENT_DROP_IN).contains("\nUser=root\nGroup=root\n")
                         && read(AGENT_DROP_IN).contains("\nCapabilityBoundingSet=CAP_DAC_READ_SEARCH CAP_SYS_PTRACE\n"),
@@ -136,32 +136,6 @@ class AdaptScriptTest {
 
         assertTrue(read(AGENT_DROP_IN).contains("\nGroup=etcdgroup\n"), read(AGENT_DROP_IN));
         assertTrue(read(AGENT_DROP_IN).contains("\nSupplementaryGroups=ssl-cert certs\n"), read(AGENT_DROP_IN));
-    }
-
-    /** systemd reads the file as root, so etcd's user must not be able to replace it. */
-    @Test
-    void adapt_joinFile_ownedByEtcdUserInRootOwnedDirectory() throws Exception {
-        simulateRunningSystemd();
-
-        adapt();
-
-        assertEquals(
-                List.of(
-                        "d /var/lib/etcd-agent-join 0755 root root -",
-                        "f /var/lib/etcd-agent-join/etcd.env 0640 etcd root -"),
-                read(JOIN_TMPFILES)
-                        .lines()
-                        .filter(line -> !line.startsWith("#"))
-                        .toList());
-        assertEquals(List.of("--root=" + root + " --create " + root.resolve(JOIN_TMPFILES)), tmpfilesInvocations());
-
-        unitProperties.put("User", "");
-        adapt();
-
-        assertTrue(
-                read(JOIN_TMPFILES).contains("\nf /var/lib/etcd-agent-join/etcd.env 0640 root root -\n"),
-                read(JOIN_TMPFILES));
-        assertEquals(2, tmpfilesInvocations().size());
     }
 
     @Test
@@ -202,11 +176,10 @@ class AdaptScriptTest {
     void adapt_customUnitName_addsAndRemovesDropIns() throws Exception {
         configure("# ETCD_AGENT_UNIT=no.service\nETCD_AGENT_UNIT=first.service\nETCD_AGENT_UNIT='my-etcd.service'\n");
         unitProperties.put("Id", "my-etcd.service");
-        String dropIn = "etc/systemd/system/my-etcd.service.d/etcd-agent.conf";
 
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(POLKIT_RULE, RESCUE_DROP_IN, AGENT_DROP_IN, dropIn, JOIN_TMPFILES), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, RESCUE_DROP_IN, AGENT_DROP_IN), generatedFiles());
         assertEquals(
                 List.of(
                         "[Service]",
@@ -214,13 +187,13 @@ class AdaptScriptTest {
                         "ExecStart=-/bin/systemctl reset-failed my-etcd.service",
                         "ExecStart=/bin/systemctl start --no-block my-etcd.service"),
                 read(RESCUE_DROP_IN).lines().skip(2).toList());
-        assertTrue(read(dropIn).contains("\nEnvironmentFile=-/var/lib/etcd-agent-join/etcd.env\n"), read(dropIn));
+
         assertTrue(read(POLKIT_RULE).contains("[\"my-etcd.service\", "), read(POLKIT_RULE));
 
         configure("");
         unitProperties.put("Id", "etcd.service");
         adapt();
-        assertEquals(List.of(POLKIT_RULE, AGENT_DROP_IN, JOIN_TMPFILES), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, AGENT_DROP_IN), generatedFiles());
     }
 
     @Test
@@ -327,11 +300,6 @@ class AdaptScriptTest {
         Files.createDirectories(root.resolve("run/systemd/system"));
     }
 
-    /** Returns the arguments of each call of {@code systemd-tmpfiles}. */
-    private List<String> tmpfilesInvocations() throws IOException {
-        return Files.readAllLines(directory.resolve("tmpfiles"));
-    }
-
     private void stubDataPaths(String script) throws IOException {
         Path agent = root.resolve("usr/lib/etcd-agent/etcd-agent");
         Files.createDirectories(agent.getParent());
@@ -353,8 +321,7 @@ class AdaptScriptTest {
     }
 
     private Command.Result adapt(String... options) throws Exception {
-        writeScript(
-                directory.resolve("bin/systemd-tmpfiles"), "echo \"$*\" >>'" + directory.resolve("tmpfiles") + "'\n");
+
         StringBuilder systemctl = new StringBuilder();
         systemctl.append("if [ \"$*\" = daemon-reload ]; then echo >>'");
         systemctl.append(directory.resolve("reloads")).append("'; exit ").append(reloadExitStatus);

@@ -24,6 +24,7 @@ import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.RebuildProcedure;
 import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.time.Time;
@@ -49,6 +50,7 @@ public final class AgentCore implements AutoCloseable {
     public record DataAccess(
             Function<HealthObservation, DiagnosisReport> diagnosis,
             MemberData memberData,
+            StagingEtcd stagingEtcd,
             RestoredData restoredData,
             OtherClusters otherClusters,
             Function<ClusterId, HighWater> highWater,
@@ -132,6 +134,7 @@ public final class AgentCore implements AutoCloseable {
                                 gates,
                                 etcd,
                                 data.memberData(),
+                                data.stagingEtcd(),
                                 data.restoredData(),
                                 data.otherClusters(),
                                 cluster::configuredNode,

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.DataDirectory;
@@ -157,7 +158,8 @@ final class HostServices implements AgentCore.Extension {
     AgentCore.DataAccess newDataAccess() {
         return new AgentCore.DataAccess(
                 diagnostics::diagnose,
-                new MemberData(dataDirectory(), state.directory(), host.time()),
+                new MemberData(dataDirectory(), state.directory()),
+                new StagingEtcd(() -> platform.readNextStart(config.unit()), config.member()),
                 new RestoredData(config.member(), config.backups().directory(), platform.etcdSearchPath()),
                 otherClusters,
                 rollbacks::highWater,

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.preflight.HostPreflight;
@@ -18,7 +19,6 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.HookType;
 import io.etcdagent.daemon.unit.Hooks;
-import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.SystemdHooks;
 import io.etcdagent.daemon.unit.SystemdUnit;
 import io.etcdagent.daemon.unit.UnitException;
@@ -49,6 +49,11 @@ class Platform {
         return discovery().discover(unit);
     }
 
+    /** Reads the command and settings of the unit's next start. */
+    NextStart readNextStart(UnitName unit) throws UnitException {
+        return discovery().readNextStart(unit);
+    }
+
     private static EtcdDiscovery discovery() {
         return new EtcdDiscovery(new Systemctl(SYSTEMCTL_TIMEOUT), Path.of("/proc"));
     }
@@ -60,8 +65,7 @@ class Platform {
      */
     Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
         return new HostPreflight(
-                () -> discovery().readNextStart(config.unit()),
-                JoinSettings.FILE,
+                () -> readNextStart(config.unit()),
                 config.stateDirectory(),
                 config.tls().map(TlsFiles::ca),
                 sandboxedPaths,
@@ -69,11 +73,7 @@ class Platform {
     }
 
     EtcdUnit createUnit(AgentConfig config, StateDirectory stateDirectory) throws IOException, UnitException {
-        return new SystemdUnit(
-                config.unit(),
-                RESCUE_TIMER,
-                new JoinSettings(
-                        JoinSettings.FILE, () -> discovery().findJoinBlocker(config.unit(), JoinSettings.FILE)));
+        return new SystemdUnit(config.unit(), RESCUE_TIMER);
     }
 
     /** Returns the kind of unit that runs etcd, as reported by the API. */

@@ -6,11 +6,9 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
-import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.OperationStoreException;
-import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.time.Time;
@@ -65,20 +63,30 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
+    NextStart readNextStart(UnitName unit) throws UnitException {
+        return ChildProcessDiscovery.nextStart(binary, environmentFile, stateDirectory);
+    }
+
+    @Override
     Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
-        return new HostPreflight(
-                () -> ChildProcessDiscovery.nextStart(binary, environmentFile, stateDirectory),
-                ChildProcessUnit.joinFile(stateDirectory),
-                stateDirectory,
-                config.tls().map(TlsFiles::ca),
-                List.of(),
-                time());
+        return super.createPreflight(config, List.of());
     }
 
     @Override
     EtcdUnit createUnit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
+        config.member().ifPresent(ChildProcessPlatform::killStagingEtcd);
         return new ChildProcessUnit(
                 binary, EnvironmentFile.read(environmentFile), state.path(), directory.resolve("etcd.log"));
+    }
+
+    /** Kills a staging etcd that outlived the previous agent process, as systemd would have. */
+    private static void killStagingEtcd(LocalMember member) {
+        DataDirectory data = new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory());
+        String argument = "--data-dir=" + data.staging().path();
+        ProcessHandle.allProcesses()
+                .filter(process -> List.of(process.info().arguments().orElse(new String[0]))
+                        .contains(argument))
+                .forEach(ProcessHandle::destroyForcibly);
     }
 
     @Override

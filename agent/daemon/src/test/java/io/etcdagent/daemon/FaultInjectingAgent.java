@@ -8,7 +8,6 @@ import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
@@ -165,11 +164,6 @@ public final class FaultInjectingAgent {
         @Override
         public RescueTimer rescueTimer() {
             return delegate.rescueTimer();
-        }
-
-        @Override
-        public JoinSettings joinSettings() {
-            return delegate.joinSettings();
         }
     }
 }

@@ -162,7 +162,7 @@ final class RebuildIT {
         assertEquals(2, listFiles(first.dataDirectory()).size(), "exactly one copy of the old data must be kept");
     }
 
-    /** When the quorum is lost, this node has already been removed and its data moved aside. */
+    /** When the quorum is lost, this node has already been removed and its start is blocked. */
     @Test
     @Tag("long")
     void rebuild_recoveryLostQuorum_usesItsSnapshot() throws Exception {
@@ -336,7 +336,7 @@ final class RebuildIT {
         Await.until(
                 "the staged copy is removed",
                 TIMEOUT,
-                () -> listFiles(first.dataDirectory()).stream().noneMatch(name -> name.startsWith("restored")));
+                () -> listFiles(first.dataDirectory()).stream().noneMatch(name -> name.startsWith("staged")));
         assertEquals(List.of("member"), listFiles(first.dataDirectory()));
         assertEquals(OperationState.FAILED, first.awaitResult(operationId).state());
         assertEquals("acknowledged later", readValue(first));

@@ -16,7 +16,6 @@ import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
-import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.FileTree;
@@ -31,7 +30,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
@@ -99,8 +97,9 @@ final class RecoverIT {
                             Phase.RECORD,
                             Phase.STOP,
                             Phase.REMOVE,
-                            Phase.MOVE_ASIDE,
                             Phase.ADD,
+                            Phase.BOOTSTRAP,
+                            Phase.MOVE_ASIDE,
                             Phase.START,
                             Phase.CATCH_UP,
                             Phase.PROMOTE,
@@ -137,7 +136,7 @@ final class RecoverIT {
     }
 
     /**
-     * The agent is killed at the start of the remove phase, and again before the data is moved. The join settings must
+     * The agent is killed at the start of the remove phase, and again when the new data is staged. The start barrier must
      * exist by then, or an etcd without data would bootstrap a new cluster.
      */
     @Test
@@ -153,11 +152,13 @@ final class RecoverIT {
         target.kill();
         agents.revokeLocks();
 
-        points.arm("move-aside.after");
+        points.arm("move-aside.before");
         target.start(FAULT_INJECTING_AGENT);
         points.awaitReached();
         assertTrue(Files.exists(target.dataDirectory().resolve("member")));
-        assertTrue(Files.size(target.stateDirectory().resolve("etcd.join")) > 0, "the join settings are missing");
+        assertTrue(new DataDirectory(target.dataDirectory(), Optional.empty())
+                .startBlockReason()
+                .isPresent());
         target.kill();
         points.disarm();
         restartAndAwaitRecovery();
@@ -166,15 +167,20 @@ final class RecoverIT {
         assertEquals(movedCount + 1, movedDataDirectories().size());
     }
 
-    /** Installs an etcd that passes the preflight check, but exits when it is started on the member's data. */
+    /** Makes etcd exit at every start, although its data passes the preflight check. */
     private void breakEtcd() throws IOException {
-        Path program = Files.writeString(
-                target.dataDirectory().resolveSibling("failing-etcd"),
-                "#!/bin/sh\n[ $# = 0 ] && [ \"$ETCD_DATA_DIR\" = '%s' ] && exit 1\nexec '%s' \"$@\"\n"
-                        .formatted(target.dataDirectory(), EtcdBinaries.etcd()));
-        Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwx------"));
-        target.replaceEtcdBinary(program);
         target.destroyEtcd();
+        Files.move(databaseFile(), databaseFile().resolveSibling("db.saved"));
+        Files.createDirectory(databaseFile());
+    }
+
+    private void repairEtcd() throws IOException {
+        Files.delete(databaseFile());
+        Files.move(databaseFile().resolveSibling("db.saved"), databaseFile());
+    }
+
+    private Path databaseFile() {
+        return target.dataDirectory().resolve("member/snap/db");
     }
 
     /** Starts a recovery and kills the agent at the given fault point. */
@@ -227,7 +233,7 @@ final class RecoverIT {
         }
 
         recoverAndKillAt("remove.after");
-        target.restoreEtcdBinary();
+        repairEtcd();
         startEtcdManually();
         restartAndAwaitRecovery();
 
@@ -259,13 +265,14 @@ final class RecoverIT {
         restartAs(FAULT_INJECTING_AGENT);
         breakEtcd();
         recoverAndKillAt("remove.after");
-        target.restoreEtcdBinary();
         String removedId = "";
         for (String point : List.of(
-                "move-aside.before",
-                "move-aside.after",
                 "add.before",
                 "add.after",
+                "bootstrap.before",
+                "bootstrap.after",
+                "move-aside.before",
+                "move-aside.after",
                 "start.before",
                 "etcd-start.after",
                 "catch-up.after",
@@ -299,7 +306,7 @@ final class RecoverIT {
         points.arm("compare.after");
         String operationId = submitWithRetry(RECOVER);
         points.awaitReached();
-        Path databaseFile = target.dataDirectory().resolve("member/snap/db");
+        Path databaseFile = databaseFile();
         Await.until("the value is in the database file", TIMEOUT, () -> countMarkers(databaseFile) > 0);
         // etcd can move the value to another page between the search and the overwrite.
         Await.until("all copies of the value are corrupted", TIMEOUT, () -> {

@@ -132,7 +132,10 @@ final class RecoverMultipleFailuresIT {
                     TIMEOUT,
                     () -> etcdctl.run("member", "add", learner.name(), "--learner", "--peer-urls=" + member[3])
                             .contains("added"));
-            Files.writeString(learner.stateDirectory().resolve("etcd.join"), "ETCD_INITIAL_CLUSTER_STATE=existing\n");
+            Files.writeString(
+                    learner.dataDirectory().resolveSibling("etcd.env"),
+                    "\nETCD_INITIAL_CLUSTER_STATE=existing\n",
+                    StandardOpenOption.APPEND);
             learner.start();
             String oldEntry = Await.until(
                     "the learner has joined",

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.time.Deadline;
@@ -18,6 +19,7 @@ import io.etcdagent.protocol.HealthReport.CheckView;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -50,6 +52,9 @@ public final class OtherClusters implements AutoCloseable {
     /** How long to skip an address that turned out to be an alias of a member of this cluster. */
     private static final Duration ALIAS_MAX_AGE = Duration.ofMinutes(1);
 
+    /** Joins a node to a cluster that was rebuilt on another node, even if its old member is still running. */
+    public static final String JOIN_COMMAND = "etcd-agentctl recover --yes";
+
     private final EtcdConnections connections;
     private final Set<URI> peers = ConcurrentHashMap.newKeySet();
     private final Supplier<ClusterView> cluster;
@@ -60,6 +65,9 @@ public final class OtherClusters implements AutoCloseable {
 
     /** The endpoints of all members seen since the agent started. A fork drops them from its member list. */
     private final Set<URI> knownEndpoints = ConcurrentHashMap.newKeySet();
+
+    /** All members seen since the agent started. The cluster may be rebuilt from one that a fork has dropped. */
+    private final Map<MemberId, Member> knownMembers = new ConcurrentHashMap<>();
 
     private final Map<URI, Deadline> aliases = new ConcurrentHashMap<>();
 
@@ -106,6 +114,7 @@ public final class OtherClusters implements AutoCloseable {
         urls.addAll(knownEndpoints);
         for (MemberObservation observation : view.observations()) {
             observation.endpoint().ifPresent(knownEndpoints::add);
+            knownMembers.put(observation.member().id(), observation.member());
             if (view.isServing(observation.member())) {
                 observation.endpoint().ifPresent(urls::remove);
             } else {
@@ -167,7 +176,7 @@ public final class OtherClusters implements AutoCloseable {
                 list = fetchConfirmedList(url);
                 boolean isOther = list.clusterId().equals(currentList.clusterId())
                         ? isFork(view, url, list)
-                        : peers.contains(url) || isEndpoint(view, url) || isRebuiltFrom(currentList, list);
+                        : peers.contains(url) || isEndpoint(view, url) || isRebuiltFrom(knownMembers.values(), list);
                 if (isOther) {
                     others.add(new OtherCluster(url, list));
                 }
@@ -232,7 +241,7 @@ public final class OtherClusters implements AutoCloseable {
                             ? "If the cluster was intentionally restored or recreated, run: "
                                     + RollbackDetector.ACCEPT_COMMAND
                                     + ". Otherwise, stop etcd on this host and start it on the other hosts"
-                            : "If the cluster was rebuilt, join it by running: " + joinCommand(unit)));
+                            : "If the cluster was rebuilt, join it by running: " + JOIN_COMMAND));
         }
         boolean hasQuorum = !view.servingVoters().isEmpty();
         String cause =
@@ -247,7 +256,7 @@ public final class OtherClusters implements AutoCloseable {
         boolean othersAreStray = hasQuorum
                 && view.otherClusters().stream()
                         .allMatch(otherCluster -> isEndpoint(view, otherCluster.endpoint())
-                                && !isRebuiltFrom(currentList, otherCluster.members()));
+                                && !isRebuiltFrom(currentList.members(), otherCluster.members()));
         if (othersAreStray) {
             return Optional.of(new Conflict(
                     cause, "Leave this member running. On the host of the other cluster, run: " + rejoinCommand(unit)));
@@ -270,18 +279,13 @@ public final class OtherClusters implements AutoCloseable {
         MemberList members = view.members().get();
         return view.otherClusters().stream()
                 .filter(otherCluster -> !otherCluster.members().clusterId().equals(members.clusterId())
-                        && isRebuiltFrom(members, otherCluster.members()))
+                        && isRebuiltFrom(members.members(), otherCluster.members()))
                 .findFirst();
-    }
-
-    /** Returns the command that joins a node to a cluster rebuilt on another node, regardless of its local data. */
-    public static String joinCommand(String unit) {
-        return "systemctl stop " + unit + "; etcd-agentctl recover --yes";
     }
 
     /** Returns the command that rejoins a node whose etcd serves a cluster being discarded. Its data is moved aside. */
     static String rejoinCommand(String unit) {
-        return joinCommand(unit) + " --override data-unusable --reason 'two clusters'";
+        return "systemctl stop " + unit + "; " + JOIN_COMMAND + " --override data-unusable --reason 'two clusters'";
     }
 
     /** A description of the other live clusters, and the remedy. */
@@ -311,8 +315,7 @@ public final class OtherClusters implements AutoCloseable {
             return Optional.empty();
         }
         List<MemberList> candidates = scan().values().stream()
-                .filter(otherCluster -> view.members().isPresent()
-                        && isRebuiltFrom(view.members().get(), otherCluster))
+                .filter(otherCluster -> isRebuiltFrom(knownMembers.values(), otherCluster))
                 .toList();
         return candidates.stream().map(MemberList::clusterId).distinct().count() == 1
                 ? Optional.of(candidates.get(0))
@@ -320,12 +323,12 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /**
-     * Returns whether the other cluster was rebuilt from the original. A rebuild keeps its member's name and peer URLs.
+     * Returns whether the other cluster was rebuilt from one of these members. A rebuild keeps its member's name and peer URLs.
      * A repurposed host may serve an unrelated cluster, which this node must not join.
      */
-    private static boolean isRebuiltFrom(MemberList original, MemberList otherCluster) {
+    private static boolean isRebuiltFrom(Collection<Member> originalMembers, MemberList otherCluster) {
         return otherCluster.members().stream()
-                .anyMatch(member -> original.members().stream()
+                .anyMatch(member -> originalMembers.stream()
                         .anyMatch(originalMember -> originalMember.name().equals(member.name())
                                 && originalMember.peerUrls().equals(member.peerUrls())));
     }

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.coordination;
 
 import static io.etcdagent.protocol.Phase.ADD;
+import static io.etcdagent.protocol.Phase.BOOTSTRAP;
 import static io.etcdagent.protocol.Phase.CATCH_UP;
 import static io.etcdagent.protocol.Phase.CLEANUP;
 import static io.etcdagent.protocol.Phase.COMPACT;
@@ -30,7 +31,7 @@ import java.util.Set;
 public final class PhaseRules {
 
     private static final Set<Phase> START_REACHED = EnumSet.of(START, CATCH_UP, PROMOTE, VERIFY, COMPARE, CLEANUP);
-    private static final Set<Phase> REPLACEMENT_COMMITTED = union(START_REACHED, REMOVE, MOVE_ASIDE, ADD);
+    private static final Set<Phase> REPLACEMENT_COMMITTED = union(START_REACHED, REMOVE, ADD, BOOTSTRAP, MOVE_ASIDE);
     private static final Set<Phase> STOP_REACHED = union(REPLACEMENT_COMMITTED, STOP, HOOK);
     private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, RESCUE_TIMER);
     private static final Set<Phase> MAINTENANCE_REACHED = union(TIMER_REACHED, COMPACT, DEFRAGMENT);

@@ -24,6 +24,11 @@ public final class NextStartDiagnosis {
         boolean dataDiagnosed =
                 findings.stream().anyMatch(finding -> finding.recovery() != RecoveryAdvice.NOT_RECOMMENDED);
         boolean exitQuoted = !report.healthy() && findings.stream().anyMatch(finding -> finding.evidence() != null);
+        if (!report.healthy()
+                && preflight.findings().stream().anyMatch(finding -> finding.kind() == Kind.START_BLOCKED)) {
+            // etcd's exit and its missing data are only consequences of the start barrier.
+            findings.clear();
+        }
         for (PreflightFinding finding : preflight.findings()) {
             switch (finding.severity()) {
                 case UNKNOWN -> skippedChecks.add(finding.message());
@@ -63,6 +68,16 @@ public final class NextStartDiagnosis {
     }
 
     private static FindingView toView(PreflightFinding finding) {
+        if (finding.kind() == Kind.START_BLOCKED) {
+            return new FindingView(
+                    DiagnosisId.START_BLOCKED.wireName(),
+                    finding.message(),
+                    null,
+                    List.of(),
+                    List.of(finding.remedy()),
+                    "Do not delete that directory: without data, etcd could bootstrap a new cluster.",
+                    RecoveryAdvice.OPERATOR_DECISION);
+        }
         boolean dataFinding = DATA_FINDINGS.contains(finding.kind());
         return new FindingView(
                 DiagnosisId.NEXT_START.wireName(),

@@ -34,7 +34,7 @@ final class NextSteps {
     static String start(Evidence evidence) {
         if (OtherClusters.findSuccessor(evidence.cluster()).isPresent()) {
             return "Another cluster has replaced this one. To return to this cluster, stop etcd on the hosts of the other one, then run 'etcd-agentctl start' here. To join the other cluster: "
-                    + OtherClusters.joinCommand(evidence.node().unitName());
+                    + OtherClusters.JOIN_COMMAND;
         }
         if (!DiskEvidence.dataPresent(evidence).isUnmet()) {
             // While the agent verifies a start, it retries automatically and refuses another start.

@@ -85,7 +85,7 @@ public final class EtcdDiscovery {
                     "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), then run: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
         List<ConfigProblem> problems = new ArrayList<>();
-        EtcdCommand nextCommand = buildCommand(service, Map.of(), problems, problems);
+        EtcdCommand nextCommand = buildCommand(service, problems, problems).unwrap();
         Optional<String> proxy = nextCommand.proxyCommand();
         if (proxy.isPresent()) {
             return unknownMember(
@@ -110,8 +110,7 @@ public final class EtcdDiscovery {
         }
         List<ConfigProblem> errors = new ArrayList<>();
         List<ConfigProblem> unreadableFiles = new ArrayList<>();
-        EtcdCommand command =
-                buildCommand(service, Map.of(), errors, unreadableFiles).unwrap();
+        EtcdCommand command = buildCommand(service, errors, unreadableFiles).unwrap();
         Optional<EtcdCommand> process = readRunningCommand(service, command, new ArrayList<>());
         if (process.isPresent() && String.join(" ", process.get().argv()).equals(String.join(" ", command.argv()))) {
             // systemctl prints arguments without quotes, so only the process shows which of them contain spaces.
@@ -159,26 +158,6 @@ public final class EtcdDiscovery {
         return Path.of(service.workingDirectory().startsWith("/") ? service.workingDirectory() : "/");
     }
 
-    /**
-     * Returns the reason why etcd would ignore the join settings if it were started now, or empty if it would apply
-     * them.
-     *
-     * @param file the environment file for the {@code JoinSettings}, which the unit must read last. Its current content
-     *     is ignored
-     * @throws UnitException if systemd does not respond
-     */
-    public Optional<String> findJoinBlocker(UnitName unit, Path file) throws UnitException {
-        ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
-        if (!service.loadState().equals("loaded")) {
-            return Optional.of("systemd cannot start " + unit + " (" + service.loadState()
-                    + "). To see why: systemctl status " + unit);
-        }
-        List<ConfigProblem> readErrors = new ArrayList<>();
-        EtcdCommand nextCommand =
-                buildCommand(service, Map.of(file, JoinCheck.PLACEHOLDER_VARIABLES), readErrors, readErrors);
-        return JoinCheck.findBlocker(service, file, nextCommand, readErrors);
-    }
-
     private static DiscoveryResult unknownMember(String message, String remedy) {
         return DiscoveryResult.unknown(List.of(ConfigProblem.blocking(message, remedy)));
     }
@@ -186,22 +165,19 @@ public final class EtcdDiscovery {
     /**
      * Builds the command and environment of the unit's next start.
      *
-     * @param assumedContent the content to use for some environment files instead of reading them
-     * @param missingFiles receives a problem for each required file that does not exist
+     * * @param missingFiles receives a problem for each required file that does not exist
      * @param problems receives a problem for each unreadable file
      */
     private static EtcdCommand buildCommand(
-            ServiceDefinition service,
-            Map<Path, Map<String, String>> assumedContent,
-            List<ConfigProblem> missingFiles,
-            List<ConfigProblem> problems) {
+            ServiceDefinition service, List<ConfigProblem> missingFiles, List<ConfigProblem> problems) {
+
         Map<String, SourcedValue<String>> environment =
                 EtcdCommand.environment(service.environment(), "in Environment= of " + service.unit());
         for (EnvironmentFileEntry entry : service.environmentFiles()) {
             for (Path file : resolveFiles(entry, problems)) {
-                Map<String, String> content = assumedContent.get(file);
+
                 try {
-                    putVariables(environment, file, content == null ? EnvironmentFile.read(file) : content);
+                    putVariables(environment, file, EnvironmentFile.read(file));
                 } catch (NoSuchFileException e) {
                     if (!entry.optional()) {
                         missingFiles.add(ConfigProblem.blocking(

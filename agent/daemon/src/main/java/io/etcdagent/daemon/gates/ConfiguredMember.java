@@ -123,7 +123,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         return member.peerUrls().stream().anyMatch(peerUrls::contains);
     }
 
-    private String joinUrls() {
+    String joinUrls() {
         return peerUrls.stream().map(URI::toString).collect(Collectors.joining(","));
     }
 }

@@ -20,7 +20,7 @@ public final class NextStartGate {
         return evaluate(report, report.restartBlockers());
     }
 
-    /** Checks a start. Fails only if the start would be harmful, because a failed start reports etcd's own error. */
+    /** Checks a start. Only a harmful start is refused: if etcd merely fails to start, its own error is reported. */
     public static GateView checkStart(PreflightReport report) {
         return evaluate(report, report.startBlockers());
     }
@@ -30,7 +30,8 @@ public final class NextStartGate {
      * replace the old data and have their own gates for the peer URL.
      */
     public static GateView checkReplacement(PreflightReport report, OperationKind kind) {
-        Set<Kind> ignoredKinds = EnumSet.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_DATABASE, Kind.PEER_URL_MISMATCH);
+        Set<Kind> ignoredKinds =
+                EnumSet.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_DATABASE, Kind.START_BLOCKED, Kind.PEER_URL_MISMATCH);
         if (kind == OperationKind.REBUILD) {
             // A rebuilt cluster has no other members to be compatible with.
             ignoredKinds.add(Kind.VERSION_SKEW);

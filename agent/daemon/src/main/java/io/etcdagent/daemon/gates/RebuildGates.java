@@ -176,7 +176,7 @@ public final class RebuildGates {
                     "The peers of this node serve another cluster: "
                             + context.otherClusters().get() + ".",
                     "If that cluster is unrelated, remove its hosts from ETCD_INITIAL_CLUSTER and restart etcd-agent.",
-                    new NextStep("If it is the rebuilt cluster, join it", OtherClusters.joinCommand(unit)));
+                    new NextStep("If it is the rebuilt cluster, join it", OtherClusters.JOIN_COMMAND));
         }
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
         String runningHosts =

@@ -14,7 +14,6 @@ import static io.etcdagent.daemon.gates.GateResult.pass;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -26,13 +25,16 @@ import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
+import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 
 /** The gates for removing and replacing the dead local member. */
 public final class RecoverGates {
@@ -53,7 +55,7 @@ public final class RecoverGates {
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())),
-            hard(GateId.JOIN_SETTINGS, context -> joinSettings(context.joinBlocker())),
+            hard(GateId.ETCD_BINARY, RecoverGates::etcdBinary),
             hard(GateId.DATA_DIRECTORY, context -> dataDirectory(context.data())),
             hard(GateId.DISK_SPACE, context -> diskSpace(context.data())),
             soft(GateId.DATA_UNUSABLE, context -> dataUnusable(context.cause())));
@@ -65,14 +67,13 @@ public final class RecoverGates {
      *
      * @param observation a fresh observation of the unit and the members
      * @param configuredMember the local member according to etcd's settings; empty if they are unavailable
-     * @param joinBlocker the reason why etcd would ignore the join settings; empty if it would apply them
-     */
+     * */
     public record RecoverContext(
             HealthObservation observation,
             LockState lock,
             RecordState record,
             Optional<ConfiguredMember> configuredMember,
-            Optional<String> joinBlocker,
+            JoinSupport joinSupport,
             DataState data,
             FailureCause cause,
             ManualCommands manualCommands) {
@@ -94,20 +95,35 @@ public final class RecoverGates {
         }
     }
 
+    /** Whether the agent can run a temporary etcd with the unit's peer settings, which creates the new member's data. */
+    public sealed interface JoinSupport {
+
+        record Supported(Path program) implements JoinSupport {}
+
+        /** etcd cannot be run outside its unit, as with a container. */
+        record Unsupported(String reason) implements JoinSupport {}
+
+        /** The unit's settings cannot be read completely. */
+        record Unknown(String reason) implements JoinSupport {}
+
+        /** The member's name, peer URLs or directories differ from those that the agent read at its start. */
+        record SettingsChanged() implements JoinSupport {}
+    }
+
     /** Whether the local data can be moved aside, and how much space is available for its replacement. */
     public sealed interface DataState {
 
         /**
          * The data can be moved.
          *
-         * @param description the source and destination of the move, or empty if there is no data
+         * @param paths the directories that hold old data, if any
          * @param freeBytes the free bytes on the file system of the data directory
          * @param requiredBytes the minimum bytes for the new data, including headroom
          * @param snapshotFreeBytes the free bytes on the file system of the snapshot
          * @param snapshotRequiredBytes the bytes required for the snapshot
          */
         record Movable(
-                String description,
+                List<Path> paths,
                 long freeBytes,
                 long requiredBytes,
                 long snapshotFreeBytes,
@@ -131,14 +147,6 @@ public final class RecoverGates {
 
         /** The diagnosis found no known cause. */
         record Unknown(String description) implements FailureCause {}
-    }
-
-    /** Returns the failed member-dead gate for a node that still runs etcd but is about to join a rebuilt cluster. */
-    public static GateView oldClusterStillRunning(String unit) {
-        return GateView.fail(
-                GateId.MEMBER_DEAD,
-                "The local etcd is still running with the data of the old cluster.",
-                new NextStep("To stop it and join the rebuilt cluster", OtherClusters.joinCommand(unit)));
     }
 
     /** Passes if the member list can be trusted. The local member need not be alive or listed. */
@@ -282,17 +290,52 @@ public final class RecoverGates {
                 : StopGates.agreedLeader(others, GateId.QUORUM_WITHOUT_ME);
     }
 
-    /** Passes if etcd would apply the join settings: the cluster state {@code existing} and the member list. */
-    private static GateResult joinSettings(Optional<String> blocker) {
-        if (blocker.isPresent()) {
-            // The reason may end with a command, so no period is added.
-            return fail(
-                    "Cannot configure etcd to join the cluster: " + blocker.get(),
-                    "The unit must read ETCD_INITIAL_CLUSTER, ETCD_INITIAL_CLUSTER_STATE, ETCD_NAME and"
-                            + " ETCD_INITIAL_ADVERTISE_PEER_URLS from the environment. To recover the member manually, see etcd-agentctl(1).",
-                    CHECK_CONFIG);
+    /** Passes if the agent can run etcd itself. Otherwise lists the steps that replace the member manually. */
+    private static GateResult etcdBinary(RecoverContext context) {
+        JoinSupport support = context.joinSupport();
+        if (support instanceof JoinSupport.Supported supported) {
+            return pass("The agent can run " + supported.program() + " to copy the data from the other members.");
         }
-        return pass("etcd reads its initial-cluster settings from the environment.");
+        if (support instanceof JoinSupport.Unsupported unsupported) {
+            return fail(
+                    "The agent cannot run etcd to copy the data: " + unsupported.reason() + ".",
+                    "Add the member manually, with the ETCDCTL_* variables set for a healthy member.",
+                    manualSteps(context));
+        }
+        if (support instanceof JoinSupport.Unknown unknown) {
+            return fail("Cannot determine etcd's settings. " + unknown.reason() + ".", CHECK_CONFIG);
+        }
+        return fail(
+                "etcd's name, peer URLs or data directories have changed since the agent started.",
+                new NextStep(
+                        "To apply the change to the agent",
+                        "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent"));
+    }
+
+    /** The settings are changed before the data is moved, so that etcd cannot bootstrap a new cluster in between. */
+    private static NextStep[] manualSteps(RecoverContext context) {
+        Optional<Member> entry = context.configuredMember()
+                .flatMap(member -> context.cluster()
+                        .members()
+                        .flatMap(list -> member.findIn(list).entry()));
+        String name = context.configuredMember().map(ConfiguredMember::name).orElse("NAME");
+        String peerUrls =
+                context.configuredMember().map(ConfiguredMember::joinUrls).orElse("URL");
+        List<NextStep> steps = new ArrayList<>();
+        steps.add(new NextStep("To stop etcd", context.manualCommands().stop()));
+        entry.ifPresent(member -> steps.add(new NextStep(
+                "To remove the old member",
+                "etcdctl member remove " + member.id().hex())));
+        steps.add(new NextStep(
+                "To add the new member",
+                "etcdctl member add " + ShellWords.quote(name) + " --learner --peer-urls="
+                        + ShellWords.quote(peerUrls)));
+        steps.add(new NextStep(
+                "Configure etcd with the printed ETCD_INITIAL_* values, move 'member' out of its data directory, then run",
+                "systemctl start --no-block " + context.manualCommands().unit()));
+        steps.add(new NextStep(
+                "Once it has caught up, promote it by the ID that was printed", "etcdctl member promote ID"));
+        return steps.toArray(NextStep[]::new);
     }
 
     /** Passes if the data can be moved aside. The agent never deletes data. */
@@ -300,9 +343,13 @@ public final class RecoverGates {
         if (data instanceof DataState.Immovable immovable) {
             return fail("The data cannot be moved aside: " + immovable.reason() + ".", immovable.remedy());
         }
-        String moves = ((DataState.Movable) data).description();
+        List<Path> paths = ((DataState.Movable) data).paths();
         return pass(
-                moves.isEmpty() ? "There is no data to move aside." : "The old data will be moved from " + moves + ".");
+                paths.isEmpty()
+                        ? "There is no data to move aside."
+                        : "The old data in "
+                                + paths.stream().map(Path::toString).collect(Collectors.joining(" and "))
+                                + " can be moved aside.");
     }
 
     /** Passes if there is room for the snapshot, and for the new data in addition to the old data. */

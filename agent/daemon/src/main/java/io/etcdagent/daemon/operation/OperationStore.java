@@ -70,7 +70,7 @@ public interface OperationStore {
         // The new data has new IDs. A rebuilt cluster has no other members, and its backup may be of any version.
         return report.excluding(
                 operation.kind() == OperationKind.REBUILD
-                        ? Set.of(Kind.WRONG_DATA, Kind.VERSION_SKEW)
-                        : Set.of(Kind.WRONG_DATA));
+                        ? Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED, Kind.VERSION_SKEW)
+                        : Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED));
     }
 }

@@ -9,15 +9,13 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
-import io.etcdagent.datadir.wal.LockTable;
-import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalRecord;
 import java.io.IOException;
 import java.net.URI;
-import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.NotDirectoryException;
@@ -38,12 +36,6 @@ final class DataCheck {
 
     private static final Logger log = LoggerFactory.getLogger(DataCheck.class);
 
-    /** The metadata record follows the checksum record at the start of each segment. */
-    private static final int MAX_HEADER_RECORDS = 3;
-
-    /** The WAL header does not change while etcd runs, and reading /proc/locks takes 10 ms. */
-    private static final LockTable NO_LOCKS = new LockTable(Path.of("/dev/null"));
-
     private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct";
     private static final String MOVED_DATA_REMEDY =
             "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop, move it, and run etcd-agentctl start";
@@ -63,14 +55,9 @@ final class DataCheck {
         this.isHidden = isHidden;
     }
 
-    /**
-     * Checks the data.
-     *
-     * @param joining whether the agent has configured etcd to join a cluster at its next start
-     */
-    List<PreflightFinding> check(NextStart nextStart, ClusterView cluster, boolean joining) {
+    List<PreflightFinding> check(NextStart nextStart, ClusterView cluster) {
         try {
-            return inspect(nextStart, cluster, joining);
+            return inspect(nextStart, cluster);
         } catch (IOException e) {
             // etcd runs as the same user and would exit with the same error. This must not block a recovery.
             return List.of(new PreflightFinding(
@@ -80,8 +67,7 @@ final class DataCheck {
         }
     }
 
-    private List<PreflightFinding> inspect(NextStart nextStart, ClusterView cluster, boolean joining)
-            throws IOException {
+    private List<PreflightFinding> inspect(NextStart nextStart, ClusterView cluster) throws IOException {
         Path configuredWal = nextStart.settings().walDirectory().value();
         Optional<Path> runningWal = nextStart
                 .runningSettings()
@@ -89,11 +75,17 @@ final class DataCheck {
         if (isHidden.test(configuredWal)) {
             return List.of(notChecked("the agent's sandbox hides " + configuredWal));
         }
+        DataDirectory data =
+                new DataDirectory(nextStart.settings().dataDirectory().value(), Optional.of(configuredWal));
+        Optional<String> blockReason = data.startBlockReason();
+        if (blockReason.isPresent()) {
+            return List.of(startBlocked(data, blockReason.get()));
+        }
         if (!nextStart.isComplete()) {
-            return checkBehindWrapper(nextStart, cluster, runningWal.orElse(configuredWal), joining);
+            return checkBehindWrapper(nextStart, cluster, runningWal.orElse(configuredWal));
         }
         if (!hasWal(configuredWal)) {
-            return joining || isAddedManually(nextStart.settings(), cluster)
+            return isAddedManually(nextStart.settings(), cluster)
                     ? List.of()
                     : List.of(noData(nextStart, cluster, configuredWal, runningWal));
         }
@@ -104,9 +96,9 @@ final class DataCheck {
                             + runningWal.get() + ".",
                     MOVED_DATA_REMEDY));
         }
-        List<PreflightFinding> findings = new ArrayList<>(checkOwner(configuredWal, nextStart, cluster));
+        List<PreflightFinding> findings = new ArrayList<>(checkOwner(data, nextStart, cluster));
         Path databaseFile = databaseFile(nextStart.settings());
-        if (Files.notExists(databaseFile) && !joining) {
+        if (Files.notExists(databaseFile)) {
             // With a separate WAL directory, this means that the data directory is lost or not mounted.
             findings.add(new PreflightFinding(
                     nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
@@ -116,8 +108,15 @@ final class DataCheck {
         return findings;
     }
 
-    private List<PreflightFinding> checkBehindWrapper(
-            NextStart nextStart, ClusterView cluster, Path expectedWal, boolean joining) throws IOException {
+    private static PreflightFinding startBlocked(DataDirectory data, String reason) {
+        return new PreflightFinding(
+                Kind.START_BLOCKED,
+                "The agent has blocked etcd from starting by creating " + data.barrierPath() + ". " + reason,
+                "To make this host a member again, run: etcd-agentctl recover");
+    }
+
+    private List<PreflightFinding> checkBehindWrapper(NextStart nextStart, ClusterView cluster, Path expectedWal)
+            throws IOException {
         Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
         if (hasWal(expectedWal)) {
             if (!expectedWal.equals(lastKnownWal.orElse(null))) {
@@ -128,7 +127,7 @@ final class DataCheck {
         if (lastKnownWal.isEmpty()) {
             return nextStart.errors().isEmpty() ? List.of(notChecked("its location is unknown")) : List.of();
         }
-        return joining || hasWal(lastKnownWal.get())
+        return hasWal(lastKnownWal.get())
                 ? List.of()
                 : List.of(noData(nextStart, cluster, lastKnownWal.get(), Optional.empty()));
     }
@@ -205,9 +204,11 @@ final class DataCheck {
      * With another cluster's data, etcd would serve the wrong data to clients. With another member's data, it would
      * vote twice.
      */
-    private static List<PreflightFinding> checkOwner(Path directory, NextStart nextStart, ClusterView cluster)
+    private static List<PreflightFinding> checkOwner(DataDirectory data, NextStart nextStart, ClusterView cluster)
             throws IOException {
-        Optional<WalRecord.Metadata> metadata = readMetadata(directory);
+        Path directory = data.walPath();
+        // Without readable metadata, etcd exits harmlessly.
+        Optional<WalRecord.Metadata> metadata = data.readMetadata();
         if (metadata.isEmpty() || cluster.members().isEmpty()) {
             return List.of();
         }
@@ -233,20 +234,6 @@ final class DataCheck {
                         "The data in " + directory + " belongs to another member, " + cluster.label(memberId) + ".",
                         "Restore this member's data. " + replaceAdvice(nextStart, cluster)))
                 : List.of();
-    }
-
-    /** Returns empty if the WAL is corrupt, in which case etcd exits harmlessly. */
-    private static Optional<WalRecord.Metadata> readMetadata(Path directory) throws IOException {
-        try (WalReader reader = WalReader.open(directory, NO_LOCKS)) {
-            for (int i = 0; i < MAX_HEADER_RECORDS; i++) {
-                if (reader.next().orElse(null) instanceof WalRecord.Metadata metadata) {
-                    return Optional.of(metadata);
-                }
-            }
-        } catch (NoSuchFileException | AccessDeniedException e) {
-            log.debug("Cannot read the metadata of the WAL: {}", e.toString());
-        }
-        return Optional.empty();
     }
 
     /**

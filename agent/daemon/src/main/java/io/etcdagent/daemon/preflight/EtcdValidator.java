@@ -2,6 +2,7 @@ package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.discovery.ConfigFile;
 import io.etcdagent.daemon.discovery.EtcdCommand;
+import io.etcdagent.daemon.discovery.EtcdOutput;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.discovery.SourcedValue;
@@ -43,15 +44,10 @@ final class EtcdValidator {
     /** Not even root can create a directory in /proc. */
     private static final String UNCREATABLE_DIRECTORY = "/proc/etcd-agent-preflight";
 
-    private static final int MAX_REASON_LENGTH = 400;
-
     private static final Pattern VERSION = Pattern.compile("etcd Version: (\\S+)");
     private static final Pattern UNRECOGNIZED = Pattern.compile("unrecognized environment variable.*?(ETCD_\\w+)=");
     private static final Pattern FLAG = Pattern.compile("--?([^=]+)(=.*)?", Pattern.DOTALL);
     private static final Pattern LISTEN_URL = Pattern.compile("(https?://[^/]*):\\d+/?");
-    private static final Pattern JSON_FIELD =
-            Pattern.compile("\"(?!level|ts|caller|logger|stacktrace)[\\w-]+\":\"((?:[^\"\\\\]++|\\\\.)*+)\"");
-    private static final Pattern LOG_PREFIX = Pattern.compile("^[\\d-]+ [\\d:.]+ [A-Z] \\| \\S+ ");
 
     /** Settings that would make the validation look up peers, use the member's files or change the log format. */
     private static final Set<String> REMOVED_SETTINGS =
@@ -305,43 +301,19 @@ final class EtcdValidator {
     }
 
     private static List<PreflightFinding> parseRejection(NextStart nextStart, Command.Result result) {
-        List<String> lines =
-                result.stderr().lines().filter(line -> !line.isBlank()).toList();
-        String reason = findReason(lines).orElse("exit status " + result.exitStatus());
+        String reason = EtcdOutput.findExitReason(result.stderr().lines().toList())
+                .orElse("exit status " + result.exitStatus());
         if (reason.contains(UNCREATABLE_DIRECTORY)) {
             return List.of();
         }
-        String excerpt = reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH))
-                .replaceAll("\\p{C}", "?");
+
         String location = nextStart
                 .configFile()
                 .map(file -> file.path().toString())
                 .orElse("the unit or its environment file: systemctl cat " + nextStart.unit());
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
-                "etcd's configuration is invalid: " + excerpt + (excerpt.endsWith(".") ? "" : "."),
+                "etcd's configuration is invalid: " + reason + (reason.endsWith(".") ? "" : "."),
                 "Correct it in " + location));
-    }
-
-    /** The reason is the last line, unless the usage text or a stack trace follows it. */
-    private static Optional<String> findReason(List<String> lines) {
-        int usage = lines.indexOf("Usage:");
-        return lines.stream()
-                .filter(line -> line.startsWith("panic: "))
-                .findFirst()
-                .or(() -> (usage > 0 ? lines.subList(0, usage) : lines).stream().reduce((first, second) -> second))
-                .map(EtcdValidator::stripLogFormat);
-    }
-
-    private static String stripLogFormat(String line) {
-        String fields = JSON_FIELD
-                .matcher(line)
-                .results()
-                .map(field -> field.group(1).replace("\\\"", "\""))
-                .collect(Collectors.joining(": "));
-        // etcd logs every startup failure as "discovery failed".
-        return fields.isEmpty()
-                ? LOG_PREFIX.matcher(line).replaceFirst("")
-                : fields.replaceFirst("^discovery failed: ", "");
     }
 }

@@ -14,7 +14,6 @@ import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.UnitException;
 import java.io.IOException;
 import java.io.InputStream;
@@ -42,12 +41,6 @@ public final class HostPreflight implements Preflight {
             .map(Path::of)
             .toList();
 
-    /** systemd's search path for a program without a directory (systemd.service(5)). */
-    private static final List<Path> SEARCH_PATH = Stream.of(
-                    "/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
-            .map(Path::of)
-            .toList();
-
     /** Matches the flag or the variable in a wrapper script, outside comments. */
     private static final Pattern FORCE_NEW_CLUSTER = Pattern.compile(
             "(?im)^[^#\\n]*(?:-force-new-cluster(?:=[\"']?(?:true|1|t))?|ETCD_FORCE_NEW_CLUSTER=[\"']?(?:true|1|t))(?![\\w=-])");
@@ -60,7 +53,7 @@ public final class HostPreflight implements Preflight {
     }
 
     private final NextStartReader reader;
-    private final Path joinFile;
+
     private final List<Path> sandboxedDirectories;
     private final Time time;
     private final EtcdValidator validator = new EtcdValidator();
@@ -70,19 +63,17 @@ public final class HostPreflight implements Preflight {
     /**
      * Creates the preflight without performing any I/O.
      *
-     * @param joinFile the file that contains the {@link JoinSettings}
-     * @param agentCa the CA file that the agent verifies its member with
+     * * @param agentCa the CA file that the agent verifies its member with
      * @param sandboxedDirectories the directories whose contents may be hidden from this process
      */
     public HostPreflight(
             NextStartReader reader,
-            Path joinFile,
             Path stateDirectory,
             Optional<Path> agentCa,
             List<Path> sandboxedDirectories,
             Time time) {
         this.reader = reader;
-        this.joinFile = joinFile;
+
         this.sandboxedDirectories = sandboxedDirectories;
         this.time = time;
         this.certificateCheck = new CertificateCheck(agentCa);
@@ -96,7 +87,7 @@ public final class HostPreflight implements Preflight {
             NextStart nextStart = reader.read();
             findings.addAll(checkUnit(nextStart));
             findings.addAll(checkForceNewCluster(nextStart));
-            findings.addAll(dataCheck.check(nextStart, cluster, JoinSettings.isConfigured(joinFile)));
+            findings.addAll(dataCheck.check(nextStart, cluster));
             findings.addAll(checkNotRebuilt(nextStart, cluster));
             if (nextStart.isComplete()) {
                 findings.addAll(checkPeerUrls(nextStart, cluster));
@@ -214,7 +205,7 @@ public final class HostPreflight implements Preflight {
                         "This member's cluster has no quorum, and " + successor.describe()
                                 + " has replaced it, so a start could result in two clusters.",
                         "To return to the old cluster, first stop etcd on the hosts of the new one. To join the new one: "
-                                + OtherClusters.joinCommand(nextStart.unit())))
+                                + OtherClusters.JOIN_COMMAND))
                 .toList();
     }
 
@@ -304,12 +295,7 @@ public final class HostPreflight implements Preflight {
         if (!nextStart.command().isEtcd()) {
             return List.of();
         }
-        String name = nextStart.command().program();
-        Path program = SEARCH_PATH.stream()
-                .map(directory -> directory.resolve(name))
-                .filter(Files::exists)
-                .findFirst()
-                .orElse(Path.of(name));
+        Path program = nextStart.program();
         if (isHidden(program)) {
             return List.of(notChecked("the agent's sandbox hides " + program));
         }

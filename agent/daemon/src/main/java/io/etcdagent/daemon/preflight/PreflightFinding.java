@@ -27,6 +27,7 @@ public record PreflightFinding(Kind kind, String message, String remedy) {
         VERSION_SKEW(Severity.HARMFUL),
         NO_DATA(Severity.HARMFUL),
         WRONG_DATA(Severity.HARMFUL),
+        START_BLOCKED(Severity.HARMFUL),
         CHECK_FAILED(Severity.UNKNOWN),
         SETTINGS_REJECTED(Severity.FATAL),
         NOT_VALIDATED(Severity.FATAL),

@@ -47,15 +47,6 @@ public final class AtomicFile {
         syncParent(path);
     }
 
-    /**
-     * Overwrites the file in place, for use in directories that the agent cannot write to. This is not atomic: a crash
-     * may leave the start of the new content followed by the rest of the old. Only a prefix that both versions share is
-     * guaranteed to be intact.
-     */
-    public void overwrite(String content) throws IOException {
-        writeAndSync(path, content, StandardOpenOption.WRITE, LinkOption.NOFOLLOW_LINKS);
-    }
-
     private static void writeAndSync(Path file, String content, OpenOption... options) throws IOException {
         try (FileChannel channel = FileChannel.open(file, options)) {
             ByteBuffer bytes = ByteBuffer.wrap(content.getBytes(StandardCharsets.UTF_8));

@@ -1,15 +1,23 @@
 package io.etcdagent.daemon.storage;
 
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.datadir.wal.WalReader;
+import io.etcdagent.datadir.wal.WalRecord;
 import java.io.File;
 import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.NotDirectoryException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.time.Instant;
-import java.time.ZoneOffset;
-import java.time.format.DateTimeFormatter;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -19,23 +27,47 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The local member's data: {@code DIR/member}, and the WAL directory if it is separate. Data is never deleted. Instead,
- * {@code member} is renamed to {@code member.removed-ID-TIME}, which etcd ignores. Since nothing is copied, the data is
- * in exactly one place at all times.
+ * The local member's data: {@code DIR/member}, and the files in the WAL directory if that is separate.
+ *
+ * <p>Data is replaced in three steps: new data is written to a staging directory, the old data is moved aside, and the
+ * new data is moved into place. Only renames are used, and only within the data directory and the WAL directory, so
+ * either may be a mount point. Old data is never deleted.
+ *
+ * <p>Invariant: whenever this class has left the data missing or incomplete, a <em>start barrier</em> makes etcd exit
+ * instead of bootstrapping a new cluster. The barrier is a directory named {@code .touch}. Before etcd reads or creates
+ * any data, it tests its write access by creating a file with that name (IsDirWriteable in client/pkg/fileutil), and
+ * exits if that fails. This works for every user and unit, survives a reboot, and needs no change to etcd's settings.
  */
 public final class DataDirectory {
 
     private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);
-    private static final DateTimeFormatter TIMESTAMP_FORMAT =
-            DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
     /** The mount table of this process (proc(5)). */
     static final Path MOUNTINFO = Path.of("/proc/self/mountinfo");
 
     private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
 
+    private static final String MEMBER = "member";
+    private static final String BARRIER = ".touch";
+    private static final String STAGING = "staged-by-etcd-agent";
+
+    /** Created in the staging directory once the old data has been moved aside. */
+    private static final String OLD_DATA_MOVED = "old-data-moved";
+
+    /** The files that etcd keeps in its WAL directory: segments, preallocated segments and backups of repaired ones. */
+    private static final Pattern WAL_FILE = Pattern.compile("[0-9a-f-]+\\.(?:wal|tmp|wal\\.broken)");
+
+    private static final Pattern ANY_NAME = Pattern.compile(".*");
+    private static final int MAX_REASON_BYTES = 1024;
+
+    /** The WAL header never changes, so it can be read while etcd runs. Reading /proc/locks would take 10 ms. */
+    private static final LockTable NO_LOCKS = new LockTable(Path.of("/dev/null"));
+
+    /** The metadata record follows the checksum record at the start of each segment. */
+    private static final int MAX_HEADER_RECORDS = 3;
+
     private final Path directory;
-    private final Optional<Path> wal;
+    private final Path wal;
     private final Path mounts;
 
     /**
@@ -50,70 +82,82 @@ public final class DataDirectory {
 
     DataDirectory(Path directory, Optional<Path> wal, Path mounts) {
         this.directory = directory.normalize();
-        this.wal = wal.map(Path::normalize);
+        this.wal = wal.orElse(directory.resolve("member/wal")).normalize();
         this.mounts = mounts;
     }
 
-    /** A rename within a directory. */
-    public record Rename(Path from, Path to) {}
+    public Path path() {
+        return directory;
+    }
+
+    public Path walPath() {
+        return wal;
+    }
+
+    private Path member() {
+        return directory.resolve(MEMBER);
+    }
+
+    private boolean hasSeparateWal() {
+        return !wal.startsWith(member());
+    }
+
+    /** Returns the directories that currently hold data of the member. */
+    public List<Path> findData() throws IOException {
+        List<Path> paths = new ArrayList<>();
+        if (exists(member())) {
+            paths.add(member());
+        }
+        if (hasSeparateWal() && !listWalFiles(wal).isEmpty()) {
+            paths.add(wal);
+        }
+        return paths;
+    }
+
+    /** Returns the member and cluster IDs in the WAL, or empty if the WAL is missing, inaccessible or corrupt. */
+    public Optional<WalRecord.Metadata> readMetadata() throws IOException {
+        try (WalReader reader = WalReader.open(wal, NO_LOCKS)) {
+            for (int i = 0; i < MAX_HEADER_RECORDS; i++) {
+                if (reader.next().orElse(null) instanceof WalRecord.Metadata metadata) {
+                    return Optional.of(metadata);
+                }
+            }
+        } catch (NoSuchFileException | NotDirectoryException | AccessDeniedException e) {
+            log.debug("Cannot read the metadata of the WAL: {}", e.toString());
+        }
+        return Optional.empty();
+    }
 
     /**
-     * Returns the renames that move the member's data aside, or an empty list if there is no data. The result for a
-     * given member and time is the same even if some of the renames have already been performed. The database is moved
-     * before the WAL: etcd refuses to start with a WAL but no database, whereas it would create a new WAL for an old
-     * database.
+     * Checks that the data can be moved aside and replaced. Changes nothing.
      *
-     * @throws IOException if the data cannot be moved. The message includes the remedy
+     * @throws IOException if it cannot; the message includes the remedy
      */
-    public List<Rename> plan(String memberIdHex, Instant time) throws IOException {
-        if (wal.isPresent() && directory.startsWith(wal.get())) {
-            throw new IOException("The data directory " + directory + " is inside the WAL directory " + wal.get()
-                    + ". Move both aside manually");
+    public void checkReplaceable() throws IOException {
+        if (Files.isSymbolicLink(member()) || (exists(member()) && isMountPoint(member().toRealPath(), mounts))) {
+            throw new IOException(
+                    member() + " is a symbolic link or a mount point, so it cannot be renamed. Link or mount "
+                            + directory + " instead");
         }
-        List<Rename> renames = new ArrayList<>();
-        for (Path path : dataPaths()) {
-            Path target = path.resolveSibling(
-                    path.getFileName() + ".removed-" + memberIdHex + "-" + TIMESTAMP_FORMAT.format(time));
-            boolean moved = exists(target);
-            if (!moved && exists(path)) {
-                checkRenamable(path);
-            }
-            if (moved || exists(path)) {
-                renames.add(new Rename(path, target));
-            }
+        checkWritable(directory);
+        if (hasSeparateWal()) {
+            checkWritable(wal);
         }
-        return renames;
     }
 
-    /** Returns the member directory, and the WAL directory if it is separate. */
-    private List<Path> dataPaths() {
-        Path member = directory.resolve("member");
-        return Stream.concat(Stream.of(member), wal.filter(walDirectory -> !walDirectory.startsWith(member)).stream())
-                .toList();
-    }
-
-    private void checkRenamable(Path path) throws IOException {
-        Path parent = AtomicFile.requireParent(path);
-        String reason;
-        if (Files.isSymbolicLink(path)) {
-            reason = path + " is a symbolic link";
-        } else if (isMountPoint(path.toRealPath(), mounts)) {
-            reason = path + " is a mount point on the host or in the agent's sandbox";
-        } else if (!Files.isWritable(parent)) {
-            reason = "User " + System.getProperty("user.name", "?") + " cannot write to " + parent;
-        } else {
-            return;
+    private static void checkWritable(Path path) throws IOException {
+        Path existing = nearestExistingPath(path);
+        if (!Files.isWritable(existing)) {
+            throw new IOException("user " + System.getProperty("user.name", "?") + " cannot write to " + existing
+                    + " from the agent's sandbox. Make sure that " + path
+                    + " exists and belongs to etcd's user, then run"
+                    + " '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'");
         }
-        throw new IOException(reason
-                + ". As root, run '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'. This is also"
-                + " required if the directory was replaced after the agent started. If the error persists, check the directory's"
-                + " owner and mode, and add ReadWritePaths=" + parent
-                + " to the [Service] section with 'systemctl edit etcd-agent'");
     }
 
     /**
-     * Returns whether the directory is a mount point and thus cannot be renamed. The directories in the {@code
-     * ReadWritePaths=} of the agent's service are mount points too.
+     * Returns whether the directory is a mount point and thus cannot be renamed. This includes the {@code
+     * ReadWritePaths=} of the agent's service.
      *
      * @param directory a path without symbolic links
      */
@@ -128,23 +172,220 @@ public final class DataDirectory {
                 .anyMatch(mountPoint -> Path.of(mountPoint).equals(directory));
     }
 
+    // ---- start barrier ----
+
+    /** Returns the location of the start barrier. Deleting it allows etcd to start. */
+    public Path barrierPath() {
+        return directory.resolve(BARRIER);
+    }
+
     /**
-     * Performs the planned renames durably, skipping those that were completed before a crash.
+     * Durably prevents etcd from starting. A running etcd is not affected.
      *
-     * @throws IOException if a rename fails, or if new data has appeared at an original path
+     * @param owner identifies the caller for {@link #isStartBlockedBy}; must be a valid file name
+     * @param reason a sentence for the operator
      */
-    public void moveAside(List<Rename> plan) throws IOException {
-        for (Rename rename : plan) {
-            if (!exists(rename.to())) {
-                // ATOMIC_MOVE never falls back to copying, but would replace an existing target, hence the check above.
-                Files.move(rename.from(), rename.to(), StandardCopyOption.ATOMIC_MOVE);
-                log.info("Moved {} to {}", rename.from(), rename.to());
-            } else if (exists(rename.from())) {
-                throw new IOException(
-                        rename.from() + " contains new data: etcd was started after the old data was moved to "
-                                + rename.to() + ". Inspect the new data and move it aside manually");
+    public void blockStart(String owner, String reason) throws IOException {
+        Path barrier = barrierPath();
+        if (Files.isDirectory(barrier)) {
+            new AtomicFile(barrier.resolve(owner)).write(reason + "\n");
+            for (String name : MemberFiles.listNames(barrier, ANY_NAME)) {
+                if (!name.equals(owner)) {
+                    Files.delete(barrier.resolve(name));
+                }
             }
-            AtomicFile.syncParent(rename.from());
+            return;
+        }
+        // The barrier must appear together with its owner.
+        Path temporary = directory.resolve(BARRIER + ".new");
+        deleteRecursively(temporary);
+        createDirectory(temporary);
+        new AtomicFile(temporary.resolve(owner)).write(reason + "\n");
+        // etcd leaves its test file behind if it is killed at the wrong moment.
+        Files.deleteIfExists(barrier);
+        rename(temporary, barrier);
+    }
+
+    /** Removes the start barrier, if there is one. */
+    public void unblockStart() throws IOException {
+        if (Files.isDirectory(barrierPath())) {
+            Path temporary = directory.resolve(BARRIER + ".new");
+            deleteRecursively(temporary);
+            rename(barrierPath(), temporary);
+            deleteRecursively(temporary);
+        }
+    }
+
+    public boolean isStartBlockedBy(String owner) {
+        return exists(barrierPath().resolve(owner));
+    }
+
+    /** Returns why etcd is prevented from starting, or empty if there is no start barrier. */
+    public Optional<String> startBlockReason() throws IOException {
+        if (!Files.isDirectory(barrierPath())) {
+            return Optional.empty();
+        }
+        for (String name : MemberFiles.listNames(barrierPath(), ANY_NAME)) {
+            Path file = barrierPath().resolve(name);
+            // This may run as root, and etcd's user controls the directory.
+            if (Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS)) {
+                try (InputStream in = Files.newInputStream(file, LinkOption.NOFOLLOW_LINKS)) {
+                    String reason = new String(in.readNBytes(MAX_REASON_BYTES), StandardCharsets.UTF_8);
+                    return Optional.of(reason.strip().replaceAll("\\p{C}", " "));
+                }
+            }
+        }
+        return Optional.of("No reason was recorded.");
+    }
+
+    // ---- moving data aside ----
+
+    /**
+     * Moves the data aside, or completes that after a crash. The caller must have stopped etcd and blocked its start.
+     * {@code member} becomes {@code member.SUFFIX}, and the files of a separate WAL go into a subdirectory named SUFFIX.
+     * If that name is taken, a number is appended.
+     */
+    public void moveAside(String suffix) throws IOException {
+        if (!Files.isDirectory(barrierPath())) {
+            throw new IOException("cannot move the data aside without a start barrier at " + barrierPath());
+        }
+        if (exists(member())) {
+            rename(member(), unusedPath(directory.resolve(MEMBER + "." + suffix)));
+        }
+        if (!hasSeparateWal()) {
+            return;
+        }
+        // The files are collected first, so that a crash cannot spread one WAL over two directories.
+        Path collected = wal.resolve(suffix + ".partial");
+        for (String name : listWalFiles(wal)) {
+            createDirectory(collected);
+            rename(wal.resolve(name), collected.resolve(name));
+        }
+        if (exists(collected)) {
+            rename(collected, unusedPath(wal.resolve(suffix)));
+        }
+    }
+
+    /** Returns the directories that {@link #moveAside} has created for the suffix. */
+    public List<Path> findMovedAside(String suffix) {
+        return Stream.concat(
+                        existingPaths(directory.resolve(MEMBER + "." + suffix)),
+                        hasSeparateWal() ? existingPaths(wal.resolve(suffix)) : Stream.empty())
+                .toList();
+    }
+
+    private static Stream<Path> existingPaths(Path first) {
+        return numberedPaths(first).takeWhile(DataDirectory::exists);
+    }
+
+    private static Path unusedPath(Path first) {
+        return numberedPaths(first).filter(path -> !exists(path)).findFirst().orElseThrow();
+    }
+
+    /** Returns NAME, NAME-2, NAME-3 and so on. */
+    private static Stream<Path> numberedPaths(Path first) {
+        return Stream.iterate(1, number -> number + 1)
+                .map(number -> number == 1 ? first : first.resolveSibling(first.getFileName() + "-" + number));
+    }
+
+    // ---- staging ----
+
+    /** Returns the place for new data. It is on the same file systems as the member's data, and etcd ignores it. */
+    public DataDirectory staging() {
+        Path staging = directory.resolve(STAGING);
+        Path stagingWal =
+                hasSeparateWal() ? wal.resolve(STAGING).resolve("wal") : staging.resolve(directory.relativize(wal));
+        return new DataDirectory(staging, Optional.of(stagingWal), mounts);
+    }
+
+    /** Creates the staging directories, accessible only to the current user. */
+    public void createStaging() throws IOException {
+        createDirectory(staging().directory);
+        if (hasSeparateWal()) {
+            createDirectory(wal.resolve(STAGING));
+        }
+    }
+
+    /** Deletes the staging directories, if any. */
+    public void deleteStaging() throws IOException {
+        if (exists(staging().directory)) {
+            // The rename keeps partly deleted data from being mistaken for staged or partly installed data.
+            deleteRecursively(directory.resolve(STAGING + ".deleted"));
+            rename(staging().directory, directory.resolve(STAGING + ".deleted"));
+        }
+        deleteRecursively(directory.resolve(STAGING + ".deleted"));
+        if (hasSeparateWal()) {
+            deleteRecursively(wal.resolve(STAGING));
+        }
+    }
+
+    /** Returns whether {@link #installStaged} has moved the old data aside. False again after {@link #deleteStaging}. */
+    public boolean isOldDataMoved() {
+        return exists(staging().directory.resolve(OLD_DATA_MOVED));
+    }
+
+    /** Returns whether {@link #installStaged} has data to install, or has begun to install it. */
+    public boolean hasStagedData() {
+        return isOldDataMoved() || exists(MemberFiles.databaseFile(staging().directory));
+    }
+
+    /**
+     * Replaces the member's data with the staged data and removes the start barrier, or completes that after a crash.
+     * The caller must have stopped etcd and blocked its start.
+     *
+     * @param suffix the suffix for the old data, see {@link #moveAside}
+     */
+    public void installStaged(String suffix) throws IOException {
+        if (!hasStagedData()) {
+            throw new IOException("there is no staged data in " + staging().directory);
+        }
+        DataDirectory staging = staging();
+        // The database is installed before a separate WAL, so until then everything in place is old.
+        if (exists(staging.member())) {
+            moveAside(suffix);
+            new AtomicFile(staging.directory.resolve(OLD_DATA_MOVED)).write("");
+            rename(staging.member(), member());
+        }
+        if (hasSeparateWal()) {
+            for (String name : listWalFiles(staging.wal)) {
+                rename(staging.wal.resolve(name), wal.resolve(name));
+            }
+        }
+        unblockStart();
+    }
+
+    // ---- file operations ----
+
+    private static List<String> listWalFiles(Path walDirectory) throws IOException {
+        return Files.isDirectory(walDirectory) ? MemberFiles.listNames(walDirectory, WAL_FILE) : List.of();
+    }
+
+    /** Renames durably. An atomic move never falls back to copying. */
+    private static void rename(Path source, Path target) throws IOException {
+        Files.move(source, target, StandardCopyOption.ATOMIC_MOVE);
+        AtomicFile.syncParent(target);
+        AtomicFile.syncParent(source);
+        log.debug("Moved {} to {}", source, target);
+    }
+
+    /** Durably creates a directory and its missing parents, with the mode that etcd expects. */
+    private static void createDirectory(Path path) throws IOException {
+        if (!Files.isDirectory(path)) {
+            createDirectory(AtomicFile.requireParent(path));
+            Files.createDirectory(
+                    path, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+            AtomicFile.syncParent(path);
+        }
+    }
+
+    private static void deleteRecursively(Path root) throws IOException {
+        if (!exists(root)) {
+            return;
+        }
+        try (Stream<Path> paths = Files.walk(root)) {
+            for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+                Files.delete(path);
+            }
         }
     }
 
@@ -153,25 +394,21 @@ public final class DataDirectory {
     }
 
     /**
-     * Returns the minimal set of directories that must be writable in the agent's sandbox to move the data aside. If
-     * etcd's user owns the parent of the data directory, as with Debian's /var/lib/etcd, the parent is returned, which
-     * also covers a data directory created later. Shared parents such as /var/lib are never returned, because an agent
-     * running as root could then modify everything in them. Access to a separate WAL directory under such a parent is
-     * left to the operator.
+     * Returns the directories that must be writable in the agent's sandbox to replace the data. If etcd's user owns the
+     * parent of the data or WAL directory, as with Debian's /var/lib/etcd, the parent is returned, which also covers a
+     * directory that is created later. Shared parents such as /var/lib are never returned, because an agent running as
+     * root could then modify everything in them.
      *
      * @param etcdUser the user that etcd and the agent run as
      */
     public List<Path> writablePaths(String etcdUser) throws IOException {
         List<Path> paths = new ArrayList<>();
-        if (!Files.isSymbolicLink(directory) && isOwnedBy(etcdUser, AtomicFile.requireParent(directory))) {
-            paths.add(AtomicFile.requireParent(directory));
-        } else if (Files.exists(directory)) {
-            paths.add(directory.toRealPath());
-        }
-        if (wal.isPresent()) {
-            Path walParent = AtomicFile.requireParent(wal.get());
-            if (paths.stream().noneMatch(walParent::startsWith) && isOwnedBy(etcdUser, walParent)) {
-                paths.add(walParent);
+        for (Path path : hasSeparateWal() ? List.of(directory, wal) : List.of(directory)) {
+            Path parent = AtomicFile.requireParent(path);
+            boolean useParent = !Files.isSymbolicLink(path) && isOwnedBy(etcdUser, parent);
+            Path writable = useParent ? parent : Files.exists(path) ? path.toRealPath() : path;
+            if (paths.stream().noneMatch(writable::startsWith)) {
+                paths.add(writable);
             }
         }
         return paths;
@@ -185,30 +422,32 @@ public final class DataDirectory {
 
     /** Returns the bytes available to this user on the data directory's file system. */
     public long usableSpace() throws IOException {
-        return Files.getFileStore(nearestExistingPath()).getUsableSpace();
+        return Files.getFileStore(nearestExistingPath(directory)).getUsableSpace();
     }
 
     /** Returns whether the given directory is on the same device as the data directory. */
     public boolean isOnSameDevice(Path otherDirectory) throws IOException {
         // The device number from stat(2) is the same for all mounts of a file system, including those in a sandbox.
-        return Files.getAttribute(nearestExistingPath(), "unix:dev")
+        return Files.getAttribute(nearestExistingPath(directory), "unix:dev")
                 .equals(Files.getAttribute(otherDirectory, "unix:dev"));
     }
 
-    /** Returns the data directory or its nearest existing ancestor. */
-    private Path nearestExistingPath() {
-        Path candidate = directory;
+    /** Returns the path or its nearest existing ancestor. */
+    private static Path nearestExistingPath(Path path) {
+        Path candidate = path;
         while (!Files.exists(candidate)) {
             candidate = AtomicFile.requireParent(candidate);
         }
         return candidate;
     }
 
-    /** Returns the size of the member's data, excluding data that was moved aside. */
+    /** Returns the size of the member's data, excluding data that is staged or was moved aside. */
     public long sizeInBytes() throws IOException {
-        long total = 0;
-        for (Path path : dataPaths()) {
-            total += sizeInBytes(path);
+        long total = sizeInBytes(member());
+        if (hasSeparateWal()) {
+            for (String name : listWalFiles(wal)) {
+                total += sizeInBytes(wal.resolve(name));
+            }
         }
         return total;
     }

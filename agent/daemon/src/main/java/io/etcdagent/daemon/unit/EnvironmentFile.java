@@ -2,7 +2,6 @@ package io.etcdagent.daemon.unit;
 
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Collections;
@@ -11,7 +10,7 @@ import java.util.Map;
 import java.util.regex.Pattern;
 
 /**
- * Reads and writes systemd's {@code EnvironmentFile=} format (systemd.exec(5)), so that the agent sees the same
+ * Reads systemd's {@code EnvironmentFile=} format (systemd.exec(5)), so that the agent sees the same
  * settings as etcd.
  *
  * <p>Comments start with {@code #} or {@code ;}. A trailing backslash continues the line. Quotes are recognized only at
@@ -45,28 +44,6 @@ public final class EnvironmentFile {
         } catch (CharacterCodingException e) {
             throw new IOException(file + " is not UTF-8", e);
         }
-    }
-
-    /**
-     * Formats variables so that systemd and {@link #read} parse them back unchanged and in order.
-     *
-     * @throws UnitException if a value contains control characters or invalid Unicode, in which case systemd would
-     *     ignore the line and start etcd without it
-     */
-    static String format(Map<String, String> variables) throws UnitException {
-        StringBuilder output = new StringBuilder();
-        for (Map.Entry<String, String> variable : variables.entrySet()) {
-            String name = variable.getKey();
-            String value = variable.getValue();
-            if (value.codePoints().anyMatch(Character::isISOControl)
-                    || !StandardCharsets.UTF_8.newEncoder().canEncode(value)) {
-                throw new UnitException(
-                        "invalid characters in the value of " + name + ": " + value.replaceAll("\\p{Cntrl}", "?"));
-            }
-            output.append(name).append("=\"");
-            output.append(value.replaceAll("[\"\\\\`$]", "\\\\$0")).append("\"\n");
-        }
-        return output.toString();
     }
 
     private Map<String, String> parse() throws IOException {

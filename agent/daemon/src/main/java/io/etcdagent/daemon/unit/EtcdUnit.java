@@ -49,7 +49,4 @@ public interface EtcdUnit {
 
     /** Returns the timer that starts etcd if the agent dies. */
     RescueTimer rescueTimer();
-
-    /** Returns the overrides that make etcd join an existing cluster on its next start. */
-    JoinSettings joinSettings();
 }

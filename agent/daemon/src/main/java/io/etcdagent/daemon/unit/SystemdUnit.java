@@ -56,7 +56,6 @@ public final class SystemdUnit implements EtcdUnit {
     private final Journalctl journalctl;
     private final Path controlGroups;
     private final RescueTimer rescueTimer;
-    private final JoinSettings joinSettings;
 
     /**
      * Creates an instance without contacting systemd.
@@ -64,29 +63,22 @@ public final class SystemdUnit implements EtcdUnit {
      * @param unit the service that runs etcd
      * @param timer the rescue timer for that service
      */
-    public SystemdUnit(UnitName unit, UnitName timer, JoinSettings joinSettings) {
+    public SystemdUnit(UnitName unit, UnitName timer) {
         this(
                 unit,
                 timer,
-                joinSettings,
                 new Systemctl(COMMAND_TIMEOUT),
                 new Journalctl(COMMAND_TIMEOUT),
                 ServiceProperties.CONTROL_GROUPS);
     }
 
-    SystemdUnit(
-            UnitName unit,
-            UnitName timer,
-            JoinSettings joinSettings,
-            Systemctl systemctl,
-            Journalctl journalctl,
-            Path controlGroups) {
+    SystemdUnit(UnitName unit, UnitName timer, Systemctl systemctl, Journalctl journalctl, Path controlGroups) {
+
         this.unit = unit;
         this.systemctl = systemctl;
         this.journalctl = journalctl;
         this.controlGroups = controlGroups;
         this.rescueTimer = new SystemdRescueTimer(timer, unit, systemctl);
-        this.joinSettings = joinSettings;
     }
 
     @Override
@@ -291,7 +283,6 @@ public final class SystemdUnit implements EtcdUnit {
                 .filter(name -> name.startsWith("/"))
                 .map(Path::of)
                 .filter(Files::isRegularFile)
-                .filter(file -> !isInstalledByAgent(file))
                 .toList();
     }
 
@@ -308,22 +299,8 @@ public final class SystemdUnit implements EtcdUnit {
         }
     }
 
-    /**
-     * Returns whether the agent's package added the file. Such a file does not affect etcd, and must not be mistaken
-     * for a configuration change if the agent is installed after etcd has failed.
-     */
-    private static boolean isInstalledByAgent(Path file) {
-        return file.endsWith("etcd-agent.conf")
-                || (file.equals(JoinSettings.FILE) && file.toFile().length() == 0);
-    }
-
     @Override
     public RescueTimer rescueTimer() {
         return rescueTimer;
-    }
-
-    @Override
-    public JoinSettings joinSettings() {
-        return joinSettings;
     }
 }

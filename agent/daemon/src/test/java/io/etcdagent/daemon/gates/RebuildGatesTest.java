@@ -205,7 +205,7 @@ class RebuildGatesTest {
         otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
 
         assertEquals(
-                OtherClusters.joinCommand(ClusterFixture.MANUAL_COMMANDS.unit()),
+                OtherClusters.JOIN_COMMAND,
                 assertHardFailure(GateId.NO_QUORUM).next().get(0).command());
     }
 

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
+import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -35,12 +36,13 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final long GIB = 1L << 30;
     private static final Duration STALE_AGE = Duration.ofSeconds(10);
     private static final DataState MOUNT_POINT = new DataState.Immovable("/data is a mount point", "adapt");
+    private static final JoinSupport CONTAINER = new JoinSupport.Unsupported("etcd.service runs etcd through podman");
     private static final FailureCause UNKNOWN_CAUSE = new FailureCause.Unknown("The log shows no error.");
     private static final FailureCause DISK_FULL = new FailureCause.NotRecoverable("no-space", "The disk is full.");
 
     RecoverGatesTest() {
         super("unit-known cluster-reachable member-identified member-dead quorum-without-me"
-                + " no-alarm no-learner-joining one-leader no-other-disruption lock-available join-settings"
+                + " no-alarm no-learner-joining one-leader no-other-disruption lock-available etcd-binary"
                 + " data-directory disk-space data-unusable");
     }
 
@@ -60,7 +62,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     }
 
     private static DataState movableData(long free, long required, long snapshotFree, long snapshotRequired) {
-        return new DataState.Movable("/data to /data.removed", free, required, snapshotFree, snapshotRequired);
+        return new DataState.Movable(List.of(Path.of("/data/member")), free, required, snapshotFree, snapshotRequired);
     }
 
     /**
@@ -198,7 +200,12 @@ class RecoverGatesTest extends AbstractGatesTest {
 
     private static Stream<GateCase> hostCases() {
         return Stream.of(
-                failing(localDown().joinBlocker("conflicting flag"), "join settings ignored", "join-settings"),
+                failing(localDown().joinSupport(CONTAINER), "etcd runs in a container", "etcd-binary"),
+                failing(
+                        localDown().joinSupport(new JoinSupport.Unknown("timed out")),
+                        "settings unreadable",
+                        "etcd-binary"),
+                failing(localDown().joinSupport(new JoinSupport.SettingsChanged()), "settings changed", "etcd-binary"),
                 failing(localDown().data(MOUNT_POINT), "data directory not movable", "data-directory disk-space"),
                 passing(localDown().data(movableData(GIB, GIB, GIB, GIB)), "exactly enough space"),
                 failing(
@@ -235,7 +242,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 .readFails(2)
                 .lock(new LockState.Unknown("timed out"))
                 .record(new RecordState.Unknown("timed out"))
-                .joinBlocker("conflicting flag")
+                .joinSupport(CONTAINER)
                 .data(MOUNT_POINT)
                 .cause(UNKNOWN_CAUSE);
         assertEquals(soft, Gate.overridable(RecoverGates.GATES));
@@ -335,10 +342,10 @@ class RecoverGatesTest extends AbstractGatesTest {
     @Test
     void messages_describeHostProblems() {
         assertMessages(
-                localDown().joinBlocker("conflicting flag"),
-                GateId.JOIN_SETTINGS,
-                "Cannot configure etcd to join the cluster: conflicting flag",
-                "ETCD_INITIAL_CLUSTER_STATE");
+                localDown().joinSupport(CONTAINER),
+                GateId.ETCD_BINARY,
+                "runs etcd through podman",
+                "etcdctl member remove " + id(1).hex());
         assertMessages(
                 localDown().data(movableData(100L << 20, GIB, 9 * GIB, 2 * GIB)),
                 GateId.DISK_SPACE,

@@ -25,7 +25,6 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.LocalCluster;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -455,7 +454,7 @@ class CrashRecoveryIT {
      */
     @Test
     void resumeRecovery_memberAlreadyReplaced_doesNotStopEtcd(@TempDir Path directory) throws Exception {
-        unit.setJoinFile(Files.createFile(directory.resolve("etcd.env")));
+
         memberHealthy = true;
         Time acceleratedTime = new AcceleratedTime(now::get, duration -> now.addAndGet(duration.toNanos()));
         for (Phase phase : List.of(Phase.REMOVE, Phase.MOVE_ASIDE)) {

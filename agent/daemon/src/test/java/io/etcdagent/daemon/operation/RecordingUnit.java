@@ -1,15 +1,12 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.testing.FakeUnit;
-import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.function.LongSupplier;
 
 /** A fake unit that counts starts and records when its rescue timer was armed. */
@@ -23,7 +20,6 @@ public final class RecordingUnit extends FakeUnit {
     private UnitState.ActiveState downState = UnitState.ActiveState.INACTIVE;
     private String invocationId = "run-2";
     private boolean armFails;
-    private Path joinFile = Path.of("/nonexistent/etcd.env");
 
     public RecordingUnit(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
@@ -44,11 +40,6 @@ public final class RecordingUnit extends FakeUnit {
 
     void setArmFails(boolean fails) {
         armFails = fails;
-    }
-
-    /** Sets the file for the join settings, which must exist. */
-    void setJoinFile(Path file) {
-        joinFile = file;
     }
 
     public void stopAndRefuseStarts() {
@@ -81,11 +72,6 @@ public final class RecordingUnit extends FakeUnit {
         if (!running) {
             throw new UnitException("injected start failure");
         }
-    }
-
-    @Override
-    public JoinSettings joinSettings() {
-        return new JoinSettings(joinFile, Optional::empty);
     }
 
     @Override

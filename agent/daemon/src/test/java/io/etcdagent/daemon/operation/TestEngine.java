@@ -17,6 +17,7 @@ import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.FakeHooks;
+import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
@@ -106,7 +107,7 @@ public final class TestEngine {
         GateCheck gates = new GateCheck(localEtcd, observer, coordination);
         OtherClusters otherClusters = new OtherClusters(
                 connections, List.of(), observer::observeCluster, members -> {}, observer::observe, time);
-        MemberData memberData = new MemberData(Optional.empty(), Path.of("/nonexistent"), time);
+        MemberData memberData = new MemberData(Optional.empty(), Path.of("/nonexistent"));
         RestoredData restoredData = new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of());
         StorageLimits storage = new StorageLimits(
                 OptionalLong::empty, () -> OptionalLong.of(Long.MAX_VALUE), member -> OptionalLong.empty());
@@ -126,6 +127,7 @@ public final class TestEngine {
                                 gates,
                                 client,
                                 memberData,
+                                FakeStagingEtcd.UNAVAILABLE,
                                 restoredData,
                                 otherClusters,
                                 Optional::empty,

@@ -143,7 +143,6 @@ final class HostPreflightIT {
                     new EtcdDiscovery(new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"));
             preflight = new HostPreflight(
                     () -> discovery.readNextStart(new UnitName("etcd.service")),
-                    directory.resolve("join.env"),
                     directory,
                     Optional.empty(),
                     sandboxedDirectories,
@@ -390,7 +389,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void check_noData_passesOnlyWhenJoining() throws IOException {
+    void check_noData_passesOnlyAfterManualAdd() throws IOException {
         variables.put("ETCD_DATA_DIR", directory.resolve("data").toString());
         assertFindings(NO_DATA);
         Files.createDirectories(directory.resolve("data/member/wal"));
@@ -402,9 +401,15 @@ final class HostPreflightIT {
         Member added = new Member(new MemberId(7), "", List.of(member.peerUrl()), List.of(), true);
         assertFindings(clusterView(
                 new MemberList(view.members().orElseThrow().clusterId(), List.of(added)), new MemberId(member.id())));
+    }
 
-        Files.writeString(directory.resolve("join.env"), "ETCD_INITIAL_CLUSTER_STATE=existing\n");
-        assertFindings();
+    @Test
+    void check_startBarrier_isReportedInsteadOfMissingData() throws IOException {
+        Path data = directory.resolve("data");
+        variables.put("ETCD_DATA_DIR", data.toString());
+        new DataDirectory(data, Optional.empty()).blockStart("test", "A test is running.");
+
+        assertFindings(Kind.START_BLOCKED);
     }
 
     @Test

@@ -28,6 +28,7 @@ import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.rollout.EndedRollouts;
 import io.etcdagent.daemon.rollout.Rollouts;
+import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.datadir.wal.LockTable;
@@ -132,7 +133,8 @@ final class SimulatedAgent {
                 Map::of);
         return new AgentCore.DataAccess(
                 diagnostics::diagnose,
-                new MemberData(Optional.empty(), NO_DIRECTORY, time),
+                new MemberData(Optional.empty(), NO_DIRECTORY),
+                FakeStagingEtcd.UNAVAILABLE,
                 new RestoredData(Optional.empty(), NO_DIRECTORY, List.of()),
                 new OtherClusters(
                         host.connections(),

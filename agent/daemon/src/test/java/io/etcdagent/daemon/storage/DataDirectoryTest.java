@@ -5,11 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.storage.DataDirectory.Rename;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -18,12 +16,13 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
+/** {@code StartBarrierIT} checks the start barrier against a real etcd. */
 class DataDirectoryTest {
 
-    private static final String MEMBER = "8e9e05c52164694d";
-    private static final Instant NOW = Instant.parse("2026-03-01T04:05:06.789Z");
-    private static final String SUFFIX = ".removed-8e9e05c52164694d-20260301T040506Z";
+    private static final String SUFFIX = "removed-1";
 
     @TempDir
     private Path root;
@@ -37,13 +36,12 @@ class DataDirectoryTest {
         root = root.toRealPath();
         data = root.resolve("etcd/default");
         wal = root.resolve("log/wal");
-        mounts = Files.writeString(root.resolve("mountinfo"), mountInfoLine("/"));
-        write(data.resolve("member/snap/db"), "database");
-        write(data.resolve("fixtures/client/cert.pem"), "certificate");
+        mounts = Files.writeString(root.resolve("mountinfo"), mountInfoLine(Path.of("/")));
+        write(data.resolve("member/snap/db"), "old");
     }
 
-    private static String mountInfoLine(String path) {
-        return "36 35 98:0 / " + path.replace(" ", "\\040") + " rw,noatime master:1 - ext4 /dev/sda1 rw\n";
+    private static String mountInfoLine(Path path) {
+        return "36 35 98:0 / " + path.toString().replace(" ", "\\040") + " rw,noatime master:1 - ext4 /dev/sda1 rw\n";
     }
 
     private static void write(Path file, String text) throws IOException {
@@ -51,25 +49,21 @@ class DataDirectoryTest {
         Files.writeString(file, text);
     }
 
-    private DataDirectory directory(Optional<Path> walDirectory) {
-        return new DataDirectory(data, walDirectory, mounts);
+    private DataDirectory withDefaultWal() {
+        return new DataDirectory(data, Optional.empty(), mounts);
     }
 
-    private List<Rename> createPlan(Optional<Path> walDirectory) throws IOException {
-        return directory(walDirectory).plan(MEMBER, NOW);
+    private DataDirectory withSeparateWal() {
+        return new DataDirectory(data, Optional.of(wal), mounts);
     }
 
-    private String planError(Path walDirectory) {
-        return String.valueOf(assertThrows(IOException.class, () -> createPlan(Optional.of(walDirectory)))
-                .getMessage());
-    }
-
-    private Path member() {
-        return data.resolve("member");
-    }
-
-    private Path movedPath(Path path) {
-        return path.resolveSibling(path.getFileName() + SUFFIX);
+    /** Stages a database and a WAL of two segments, and blocks the start. */
+    private static void stage(DataDirectory directory) throws IOException {
+        directory.createStaging();
+        write(directory.staging().path().resolve("member/snap/db"), "new");
+        write(directory.staging().walPath().resolve("0-0.wal"), "new 0");
+        write(directory.staging().walPath().resolve("1-5.wal"), "new 1");
+        directory.blockStart("test", "A test is running.");
     }
 
     /** Returns the content of every file under the root, by relative path. */
@@ -86,152 +80,163 @@ class DataDirectoryTest {
     }
 
     @Test
-    void moveAside_renamesOnlyMemberDirectory() throws Exception {
-        List<Rename> plan = createPlan(Optional.empty());
-        assertEquals(List.of(new Rename(member(), movedPath(member()))), plan);
+    void installStaged_replacesOnlyMemberDirectoryAndRemovesBarrier() throws IOException {
+        write(data.resolve("fixtures/cert.pem"), "certificate");
+        stage(withDefaultWal());
 
-        directory(Optional.empty()).moveAside(plan);
+        withDefaultWal().installStaged(SUFFIX);
+        withDefaultWal().installStaged(SUFFIX);
+        withDefaultWal().deleteStaging();
 
         assertEquals(
                 Map.of(
-                        "etcd/default/member" + SUFFIX + "/snap/db",
-                        "database",
-                        "etcd/default/fixtures/client/cert.pem",
-                        "certificate"),
+                        "etcd/default/member.removed-1/snap/db", "old",
+                        "etcd/default/member/snap/db", "new",
+                        "etcd/default/member/wal/0-0.wal", "new 0",
+                        "etcd/default/member/wal/1-5.wal", "new 1",
+                        "etcd/default/fixtures/cert.pem", "certificate"),
                 files());
+        assertEquals(Optional.empty(), withDefaultWal().startBlockReason());
     }
 
-    /** The data directory is a mount point if it is a separate volume, or if the sandbox makes it writable. */
-    @Test
-    void moveAside_dataDirectoryIsMountPointOrSymlink_succeeds() throws Exception {
-        Path disk = root.resolve("disk");
-        Files.move(data, disk);
-        Files.createSymbolicLink(data, disk);
-        Files.writeString(mounts, mountInfoLine(disk.toString()));
-
-        directory(Optional.empty()).moveAside(createPlan(Optional.empty()));
-
-        assertTrue(Files.isSymbolicLink(data));
-        assertEquals("database", Files.readString(disk.resolve("member" + SUFFIX + "/snap/db")));
-    }
-
-    @Test
-    void moveAside_separateWal_movesWalAfterDatabase() throws Exception {
-        write(wal.resolve("0-0.wal"), "log");
-
-        List<Rename> plan = createPlan(Optional.of(wal));
-        directory(Optional.of(wal)).moveAside(plan);
-
-        assertEquals(List.of(new Rename(member(), movedPath(member())), new Rename(wal, movedPath(wal))), plan);
-        assertEquals("log", Files.readString(movedPath(wal).resolve("0-0.wal")));
-        assertFalse(Files.exists(wal), "the WAL directory must be left for etcd to recreate");
-    }
-
-    @Test
-    void plan_walInsideMemberDirectory_hasOneRename() throws Exception {
-        wal = member().resolve("wal");
-        write(wal.resolve("0-0.wal"), "log");
-
-        assertEquals(List.of(new Rename(member(), movedPath(member()))), createPlan(Optional.of(wal)));
-    }
-
-    /**
-     * Moving the WAL into a subdirectory of the mount point is not an option, because etcd would delete that
-     * subdirectory.
-     */
-    @Test
-    void plan_walIsMountPoint_throwsAndMovesNothing() throws Exception {
-        wal = root.resolve("my log/wal");
-        write(wal.resolve("0-0.wal"), "log");
-        Files.writeString(mounts, mountInfoLine(wal.toString()));
-        Map<String, String> before = files();
-
-        String message = planError(wal);
-
-        assertTrue(
-                message.startsWith(wal + " is a mount point on the host or in the agent's sandbox. As root, run"),
-                message);
-        assertEquals(before, files());
-    }
-
-    @Test
-    void plan_dataInsideWalDirectory_throws() {
-        String message = planError(AtomicFile.requireParent(data));
-
-        assertTrue(message.contains("is inside the WAL directory"), message);
-    }
-
-    @Test
-    void plan_noData_isEmpty() throws Exception {
-        directory(Optional.empty()).moveAside(createPlan(Optional.empty()));
-
-        assertEquals(List.of(), directory(Optional.of(wal)).plan(MEMBER, NOW.plusSeconds(1)));
-
-        data = root.resolve("missing");
-        assertEquals(List.of(), createPlan(Optional.empty()));
-    }
-
-    @Test
-    void moveAside_crashAfterAnyRename_resumes() throws Exception {
-        write(wal.resolve("0-0.wal"), "log");
-        List<Rename> plan = createPlan(Optional.of(wal));
-        Map<String, String> expected = Map.of(
-                "etcd/default/member" + SUFFIX + "/snap/db",
-                "database",
-                "etcd/default/fixtures/client/cert.pem",
-                "certificate",
-                "log/wal" + SUFFIX + "/0-0.wal",
-                "log");
-        for (int completedRenames = 0; completedRenames <= plan.size(); completedRenames++) {
-            for (Rename rename : plan.subList(0, completedRenames)) {
-                Files.move(rename.from(), rename.to());
+    /** Replays the renames of an installation up to each point, as a crash would leave them. */
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1, 2, 3, 4, 5, 6, 7})
+    void installStaged_separateWalAndCrashAfterAnyRename_completes(int completedRenames) throws IOException {
+        write(wal.resolve("0-0.wal"), "old 0");
+        write(wal.resolve("0.tmp"), "old 1");
+        DataDirectory directory = withSeparateWal();
+        stage(directory);
+        Path partial = wal.resolve("removed-1.partial");
+        Path stagedMember = directory.staging().path().resolve("member");
+        Path stagedWal = directory.staging().walPath();
+        List<List<Path>> renames = List.of(
+                List.of(data.resolve("member"), data.resolve("member.removed-1")),
+                List.of(wal.resolve("0-0.wal"), partial.resolve("0-0.wal")),
+                List.of(wal.resolve("0.tmp"), partial.resolve("0.tmp")),
+                List.of(partial, wal.resolve("removed-1")),
+                List.of(stagedMember, data.resolve("member")),
+                List.of(stagedWal.resolve("0-0.wal"), wal.resolve("0-0.wal")),
+                List.of(stagedWal.resolve("1-5.wal"), wal.resolve("1-5.wal")));
+        for (List<Path> rename : renames.subList(0, completedRenames)) {
+            if (rename.get(0).equals(stagedMember)) {
+                write(stagedMember.resolveSibling("old-data-moved"), "");
             }
-            assertEquals(plan, createPlan(Optional.of(wal)), "after " + completedRenames + " renames");
-
-            directory(Optional.of(wal)).moveAside(plan);
-
-            assertEquals(expected, files(), "after " + completedRenames + " renames");
-            for (Rename rename : plan) {
-                Files.move(rename.to(), rename.from());
-            }
+            Files.createDirectories(rename.get(1).getParent());
+            Files.move(rename.get(0), rename.get(1));
         }
+
+        directory.installStaged(SUFFIX);
+        directory.deleteStaging();
+
+        assertEquals(
+                Map.of(
+                        "etcd/default/member.removed-1/snap/db", "old",
+                        "log/wal/removed-1/0-0.wal", "old 0",
+                        "log/wal/removed-1/0.tmp", "old 1",
+                        "etcd/default/member/snap/db", "new",
+                        "log/wal/0-0.wal", "new 0",
+                        "log/wal/1-5.wal", "new 1"),
+                files());
+        assertEquals(
+                List.of(data.resolve("member.removed-1"), wal.resolve("removed-1")), directory.findMovedAside(SUFFIX));
     }
 
-    /** Resuming silently would leave two copies of the data. */
     @Test
-    void moveAside_newDataAtOriginalPath_throws() throws Exception {
-        List<Rename> plan = createPlan(Optional.empty());
-        directory(Optional.empty()).moveAside(plan);
-        write(data.resolve("member/snap/db"), "new database");
-        Map<String, String> before = files();
+    void installStaged_withoutBarrierOrStagedData_movesNothing() throws IOException {
+        withDefaultWal().blockStart("test", "A test is running.");
+        assertThrows(IOException.class, () -> withDefaultWal().installStaged(SUFFIX));
 
-        IOException e = assertThrows(
-                IOException.class, () -> directory(Optional.empty()).moveAside(plan));
+        stage(withDefaultWal());
+        withDefaultWal().unblockStart();
+        assertThrows(IOException.class, () -> withDefaultWal().installStaged(SUFFIX));
 
-        assertTrue(String.valueOf(e.getMessage()).contains("etcd was started after the old data was moved"));
-        assertEquals(before, files());
+        assertEquals("old", Files.readString(data.resolve("member/snap/db")));
     }
 
     @Test
-    void sizeInBytes_excludesDataMovedAside() throws Exception {
+    void installStaged_twiceWithSameSuffix_keepsBothOldCopies() throws IOException {
+        for (int i = 0; i < 2; i++) {
+            stage(withDefaultWal());
+            withDefaultWal().installStaged(SUFFIX);
+            withDefaultWal().deleteStaging();
+        }
+
+        assertEquals(
+                List.of(data.resolve("member.removed-1"), data.resolve("member.removed-1-2")),
+                withDefaultWal().findMovedAside(SUFFIX));
+        assertEquals("old", Files.readString(data.resolve("member.removed-1/snap/db")));
+    }
+
+    @Test
+    void installStaged_missingDirectories_createsThem() throws IOException {
+        data = root.resolve("missing/data");
+        stage(withSeparateWal());
+
+        withSeparateWal().installStaged(SUFFIX);
+
+        assertEquals(List.of(data.resolve("member"), wal), withSeparateWal().findData());
+        assertEquals(List.of(), withSeparateWal().findMovedAside(SUFFIX));
+    }
+
+    @Test
+    void blockStart_existingBarrier_replacesOwnerAndReason() throws IOException {
+        write(withDefaultWal().barrierPath(), "left behind by a killed etcd");
+        assertEquals(Optional.empty(), withDefaultWal().startBlockReason());
+
+        withDefaultWal().blockStart("first", "First reason.");
+        withDefaultWal().blockStart("second", "Second reason.");
+
+        assertEquals(Optional.of("Second reason."), withDefaultWal().startBlockReason());
+        assertTrue(withDefaultWal().isStartBlockedBy("second"));
+        assertFalse(withDefaultWal().isStartBlockedBy("first"));
+    }
+
+    @Test
+    void startBlockReason_symlink_isNotFollowed() throws IOException {
+        write(root.resolve("secret"), "secret");
+        Path barrier = Files.createDirectory(withDefaultWal().barrierPath());
+        Files.createSymbolicLink(barrier.resolve("link"), root.resolve("secret"));
+
+        assertFalse(withDefaultWal().startBlockReason().orElseThrow().contains("secret"));
+    }
+
+    @Test
+    void checkReplaceable_onlyMemberDirectoryMustNotBeMountPoint() throws IOException {
+        data = root.resolve("my disk");
+        write(data.resolve("member/snap/db"), "old");
+        write(wal.resolve("0-0.wal"), "old");
+        Files.writeString(mounts, mountInfoLine(data) + mountInfoLine(wal));
+        withSeparateWal().checkReplaceable();
+
+        Files.writeString(mounts, mountInfoLine(data.resolve("member")));
+
+        assertThrows(IOException.class, withSeparateWal()::checkReplaceable);
+    }
+
+    @Test
+    void sizeInBytes_excludesStagedAndOldData() throws IOException {
         write(wal.resolve("0-0.wal"), "log");
-        write(data.resolve("member.removed-1-20200101T000000Z/snap/db"), "old database");
+        write(wal.resolve("removed-1/0-0.wal"), "older log");
+        write(data.resolve("member.removed-1/snap/db"), "older database");
+        stage(withSeparateWal());
 
-        assertEquals(8, directory(Optional.empty()).sizeInBytes());
-        assertEquals(11, directory(Optional.of(wal)).sizeInBytes());
+        assertEquals(3, withDefaultWal().sizeInBytes());
+        assertEquals(6, withSeparateWal().sizeInBytes());
+        assertEquals(13, withSeparateWal().staging().sizeInBytes());
     }
 
     @Test
-    void usableSpace_returnsFileSystemSpace() throws Exception {
-        long space = directory(Optional.empty()).usableSpace();
+    void usableSpace_returnsFileSystemSpace() throws IOException {
+        long space = withDefaultWal().usableSpace();
 
         assertTrue(space > 0 && space <= Files.getFileStore(root).getTotalSpace());
         data = root.resolve("missing/nested");
-        assertTrue(directory(Optional.empty()).usableSpace() > 0);
+        assertTrue(withDefaultWal().usableSpace() > 0);
     }
 
     @Test
-    void writablePaths_parentOwnedByEtcd_returnsParent() throws Exception {
+    void writablePaths_parentOwnedByEtcd_returnsParent() throws IOException {
         String user = Files.getOwner(root).getName();
         // Parent directories are never made writable for root.
         String etcdUser = user.equals("root") ? "nobody" : user;
@@ -241,23 +246,20 @@ class DataDirectoryTest {
                     parent,
                     parent.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByName(etcdUser));
         }
+        wal = data.resolveSibling("wal");
 
-        assertEquals(List.of(parent), directory(Optional.empty()).writablePaths(etcdUser));
-        assertEquals(
-                List.of(parent),
-                directory(Optional.of(data.resolveSibling("wal"))).writablePaths(etcdUser));
+        assertEquals(List.of(parent), withDefaultWal().writablePaths(etcdUser));
+        assertEquals(List.of(parent), withSeparateWal().writablePaths(etcdUser));
     }
 
     @Test
-    void writablePaths_parentOwnedByOtherUser_returnsDataDirectory() throws Exception {
-        assertEquals(List.of(data), directory(Optional.empty()).writablePaths("root"));
-        assertEquals(List.of(data), directory(Optional.of(wal)).writablePaths("root"));
-        assertEquals(List.of(data), directory(Optional.empty()).writablePaths("other-user"));
+    void writablePaths_parentOwnedByOtherUser_returnsDirectories() throws IOException {
+        assertEquals(List.of(data), withDefaultWal().writablePaths("root"));
+        assertEquals(List.of(data, wal), withSeparateWal().writablePaths("root"));
+        assertEquals(List.of(data), withDefaultWal().writablePaths("other-user"));
         Path disk = root.resolve("disk");
         Files.move(data, disk);
         Files.createSymbolicLink(data, disk);
-        assertEquals(List.of(disk), directory(Optional.empty()).writablePaths("root"));
-        Files.delete(data);
-        assertEquals(List.of(), directory(Optional.empty()).writablePaths("root"));
+        assertEquals(List.of(disk), withDefaultWal().writablePaths("root"));
     }
 }

@@ -108,8 +108,9 @@ public final class ClusterFixture {
     private boolean allowOutage;
     private Duration settle = Duration.ZERO;
     private long observedAt;
-    private Optional<String> joinBlocker = Optional.empty();
-    private DataState data = new DataState.Movable("/data to /data.removed", 10L << 30, 1L << 30, 9L << 30, 2L << 30);
+    private RecoverGates.JoinSupport joinSupport = new RecoverGates.JoinSupport.Supported(Path.of("/usr/bin/etcd"));
+    private DataState data =
+            new DataState.Movable(List.of(Path.of("/data/member")), 10L << 30, 1L << 30, 9L << 30, 2L << 30);
     private FailureCause cause = new FailureCause.Recoverable("rolled-back", "The disk was rolled back.");
 
     private ClusterFixture(int size, MemberId leader) {
@@ -342,8 +343,8 @@ public final class ClusterFixture {
         return this;
     }
 
-    public ClusterFixture joinBlocker(String reason) {
-        joinBlocker = Optional.of(reason);
+    public ClusterFixture joinSupport(RecoverGates.JoinSupport support) {
+        joinSupport = support;
         return this;
     }
 
@@ -385,7 +386,7 @@ public final class ClusterFixture {
 
     public RecoverGates.RecoverContext recoverContext() {
         return new RecoverGates.RecoverContext(
-                observation(), lock, record, configured, joinBlocker, data, cause, MANUAL_COMMANDS);
+                observation(), lock, record, configured, joinSupport, data, cause, MANUAL_COMMANDS);
     }
 
     public ClusterView cluster() {

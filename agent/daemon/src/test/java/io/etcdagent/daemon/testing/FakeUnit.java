@@ -3,7 +3,6 @@ package io.etcdagent.daemon.testing;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.EtcdUnit;
-import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
@@ -103,11 +102,6 @@ public class FakeUnit implements EtcdUnit {
 
     @Override
     public RescueTimer rescueTimer() {
-        throw new UnsupportedOperationException();
-    }
-
-    @Override
-    public JoinSettings joinSettings() {
         throw new UnsupportedOperationException();
     }
 }

@@ -7,7 +7,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -36,7 +35,6 @@ public final class ChildProcessUnit implements EtcdUnit {
     private final Path stateDirectory;
     private final Path logFile;
     private final DetachedProcesses processes;
-    private final JoinSettings joinSettings;
 
     /** The latest known etcd process, which may have exited. */
     private volatile Optional<ProcessRef> process;
@@ -61,11 +59,7 @@ public final class ChildProcessUnit implements EtcdUnit {
             // Not prefixed with ETCD_, because etcd warns about unknown variables with that prefix.
             this.processes = new DetachedProcesses("etcd", "AGENT_UNIT_STATE_DIR", this.stateDirectory);
             this.process = findRunning();
-            Path joinFile = joinFile(this.stateDirectory);
-            if (!Files.exists(joinFile)) {
-                Files.createFile(joinFile);
-            }
-            this.joinSettings = new JoinSettings(joinFile, this::configFileBlocker);
+
         } catch (IOException e) {
             throw new UnitException("Cannot use the state directory " + stateDirectory + ": " + e, e);
         }
@@ -74,20 +68,6 @@ public final class ChildProcessUnit implements EtcdUnit {
     /** Finds an etcd started by a previous agent. Of several, the oldest holds the database file lock. */
     private Optional<ProcessRef> findRunning() throws IOException {
         return processes.findRunning().stream().findFirst();
-    }
-
-    /** Returns the file that holds the {@link JoinSettings}. */
-    public static Path joinFile(Path stateDirectory) {
-        return stateDirectory.resolve("etcd.join");
-    }
-
-    private Optional<String> configFileBlocker() {
-        String file = environment.getOrDefault("ETCD_CONFIG_FILE", "");
-        return file.isEmpty()
-                ? Optional.empty()
-                : Optional.of("etcd reads its settings from " + file
-                        + " (ETCD_CONFIG_FILE) and ignores environment variables. Move these settings to etcd.env, as"
-                        + " ETCD_* variables, remove ETCD_CONFIG_FILE, and restart the agent");
     }
 
     @Override
@@ -182,10 +162,9 @@ public final class ChildProcessUnit implements EtcdUnit {
         if (!Files.isExecutable(binary)) {
             throw new IOException(binary + " is not an executable file");
         }
-        Map<String, String> variables = new HashMap<>(environment);
-        variables.putAll(joinSettings.readVariables());
+
         writeStartMarker();
-        return processes.start(binary, stateDirectory, variables, logFile);
+        return processes.start(binary, stateDirectory, environment, logFile);
     }
 
     /** The marker starts with a newline, because a killed etcd may have left an incomplete line. */
@@ -226,11 +205,6 @@ public final class ChildProcessUnit implements EtcdUnit {
         boolean startedHere =
                 latest != null && latest.child().isPresent() && latest.id().equals(invocation);
         return startedHere ? invocationLog(maxLines) : List.of();
-    }
-
-    @Override
-    public JoinSettings joinSettings() {
-        return joinSettings;
     }
 
     @Override

@@ -197,40 +197,6 @@ class ChildProcessUnitTest {
         assertEquals(ActiveState.INACTIVE, unit.state().activeState());
     }
 
-    @Test
-    void start_appliesJoinSettingsUntilCleared() throws Exception {
-        program.unit().joinSettings().write("one=http://join.invalid:1");
-        program.unit().start();
-        program.awaitRunning();
-
-        List<String> environment = etcdEnvironment();
-        assertTrue(environment.contains("ETCD_INITIAL_CLUSTER=one=http://join.invalid:1"), environment.toString());
-        assertTrue(environment.contains("ETCD_INITIAL_CLUSTER_STATE=existing"), environment.toString());
-        program.unit().stop(TIMEOUT);
-
-        program.unit().joinSettings().clear();
-        program.unit().start();
-        program.awaitRunning();
-
-        assertFalse(etcdEnvironment().toString().contains("join.invalid"));
-        program.unit().stop(TIMEOUT);
-    }
-
-    private List<String> etcdEnvironment() throws Exception {
-        Path environ = Path.of("/proc/" + program.unit().state().mainPid() + "/environ");
-        return List.of(Files.readString(environ).split("\0"));
-    }
-
-    @Test
-    void joinBlocker_configFile_isReported() throws Exception {
-        assertEquals(Optional.empty(), program.unit().joinSettings().blocker());
-
-        program.set("ETCD_CONFIG_FILE", "/etc/etcd.yml");
-
-        String blocker = program.unit().joinSettings().blocker().orElseThrow();
-        assertTrue(blocker.contains("/etc/etcd.yml (ETCD_CONFIG_FILE)"), blocker);
-    }
-
     private static UnitState awaitDown(ChildProcessUnit unit) {
         return Await.until("etcd is down", TIMEOUT, unit::state, UnitState::isDown);
     }

@@ -7,13 +7,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** The expected values were recorded from systemd 252. */
 class EnvironmentFileTest {
@@ -85,46 +82,6 @@ class EnvironmentFileTest {
         IOException e = assertThrows(IOException.class, () -> EnvironmentFile.read(file));
 
         assertTrue(String.valueOf(e.getMessage()).endsWith("etcd.env is not UTF-8"), e.getMessage());
-    }
-
-    @ParameterizedTest
-    @ValueSource(
-            strings = {
-                "",
-                " ",
-                "a=http://10.0.0.1:2380,b=http://[::1]:2380",
-                " blanks at both ends ",
-                "\"",
-                "'",
-                "it's \"quoted\"",
-                "\\",
-                "back\\slash\\",
-                "\\n",
-                "$HOME ${HOME} $$ `id` $(id)",
-                "# not a comment",
-                "; not a comment",
-                "X=\"y\"",
-                "100 %",
-                "Größe 漢字 🦀"
-            })
-    void format_roundTripsThroughRead(String value) throws Exception {
-        Map<String, String> variables = new LinkedHashMap<>();
-        variables.put("ETCD_BEFORE", "before");
-        variables.put("ETCD_X", value);
-        variables.put("ETCD_AFTER", "after");
-
-        Map<String, String> parsed = read(EnvironmentFile.format(variables));
-
-        assertEquals(variables, parsed);
-        assertEquals(List.copyOf(variables.keySet()), List.copyOf(parsed.keySet()));
-    }
-
-    @ParameterizedTest
-    @ValueSource(strings = {"a\nETCD_Y=b", "a\rb", "a\0b", "a\tb", "a\u0085b", "\ud800"})
-    void format_invalidCharacters_fails(String value) {
-        UnitException e = assertThrows(UnitException.class, () -> EnvironmentFile.format(Map.of("ETCD_X", value)));
-
-        assertTrue(e.getMessage().contains("invalid characters in the value of ETCD_X"));
     }
 
     private Map<String, String> read(String text) throws IOException {

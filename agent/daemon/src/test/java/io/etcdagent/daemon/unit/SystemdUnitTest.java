@@ -95,7 +95,6 @@ class SystemdUnitTest {
         return new SystemdUnit(
                 new UnitName("etcd.service"),
                 new UnitName("etcd-agent-rescue.timer"),
-                new JoinSettings(directory.resolve("etcd.env"), Optional::empty),
                 systemd.systemctl(),
                 systemd.journalctl(),
                 systemd.controlGroups());

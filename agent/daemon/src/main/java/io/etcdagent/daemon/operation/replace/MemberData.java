@@ -5,9 +5,8 @@ import io.etcdagent.daemon.data.SnapshotFile;
 import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.storage.DataDirectory;
-import io.etcdagent.daemon.storage.DataDirectory.Rename;
-import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -16,6 +15,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
@@ -23,8 +24,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Manages the files of a recovery: the data directory of the local member, which is moved aside but never deleted, and
- * the snapshot that is taken beforehand.
+ * Manages the files of a membership change: the data directory of the local member, and the snapshot that is taken
+ * beforehand.
  */
 public class MemberData {
 
@@ -33,10 +34,12 @@ public class MemberData {
     /** Two WAL segments of 64 MB each, plus the same amount as working space. */
     static final long MARGIN_BYTES = 256L << 20;
 
+    private static final DateTimeFormatter TIMESTAMP_FORMAT =
+            DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
+
     private static final String UNKNOWN_DIRECTORY = "cannot determine etcd's data directory";
     private final Optional<DataDirectory> directory;
     private final Path stateDirectory;
-    private final Time time;
 
     /**
      * Creates an instance without accessing the disk.
@@ -44,28 +47,25 @@ public class MemberData {
      * @param directory etcd's data directory, or empty if etcd's settings are unavailable
      * @param stateDirectory the agent's state directory, which must exist; snapshots are stored below it
      */
-    public MemberData(Optional<DataDirectory> directory, Path stateDirectory, Time time) {
+    public MemberData(Optional<DataDirectory> directory, Path stateDirectory) {
         this.directory = directory;
         this.stateDirectory = stateDirectory;
-        this.time = time;
     }
 
     /**
      * Checks whether the data can be moved aside and whether there is enough space for a new member. Changes nothing.
      *
-     * @param deadMemberId the hexadecimal ID of the member that owns the data
-     * @param maxDbSize the size of the largest database file of the other members, in bytes
+     * * @param maxDbSize the size of the largest database file of the other members, in bytes
      */
-    public DataState check(String deadMemberId, long maxDbSize) {
+    public DataState check(long maxDbSize) {
         if (directory.isEmpty()) {
             return new DataState.Immovable(
                     UNKNOWN_DIRECTORY, "To see the detected settings, run: etcd-agent --check-config");
         }
-        String plan;
+        List<Path> paths;
         try {
-            plan = directory.get().plan(deadMemberId, time.now()).stream()
-                    .map(rename -> rename.from() + " to " + rename.to())
-                    .collect(Collectors.joining(", "));
+            directory.get().checkReplaceable();
+            paths = directory.get().findData();
         } catch (IOException e) {
             return new DataState.Immovable(
                     String.valueOf(e.getMessage()), "After fixing this, run: etcd-agentctl recover --dry-run");
@@ -77,7 +77,7 @@ public class MemberData {
             boolean sharedStorage = directory.get().isOnSameDevice(stateDirectory) || snapshotFree == dataFree;
             // Add 25% because the database keeps growing during the recovery.
             long requiredBytes = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (sharedStorage ? maxDbSize : 0);
-            return new DataState.Movable(plan, dataFree, requiredBytes, snapshotFree, maxDbSize + (MARGIN_BYTES >> 4));
+            return new DataState.Movable(paths, dataFree, requiredBytes, snapshotFree, maxDbSize + (MARGIN_BYTES >> 4));
         } catch (IOException e) {
             return new DataState.Immovable(
                     "cannot determine the free disk space: " + e, "To check the disks, run: df -h");
@@ -85,40 +85,49 @@ public class MemberData {
     }
 
     /**
-     * Moves the data aside. Idempotent for the same member and timestamp.
+     * Returns the data directory.
      *
-     * @return the directories that now hold the old data, or an empty list if there was none
+     * @throws IOException if its location is unknown
      */
-    public List<Path> moveAside(String deadMemberId, Instant timestamp) throws IOException {
-        DataDirectory dataDirectory = directory.orElseThrow(() -> new IOException(UNKNOWN_DIRECTORY));
-        List<Rename> plan = dataDirectory.plan(deadMemberId, timestamp);
-        dataDirectory.moveAside(plan);
-        return existingTargets(plan);
+    public DataDirectory directory() throws IOException {
+        return directory.orElseThrow(() -> new IOException(UNKNOWN_DIRECTORY));
     }
 
-    /** Returns the directories that {@link #moveAside} created for the member and timestamp. */
-    public List<Path> findMovedAside(String deadMemberId, Instant timestamp) {
+    /** Returns the suffix for the data that an operation moves aside: the old member's ID and the operation's start time. */
+    public static String oldDataSuffix(OperationCheckpoint checkpoint) {
+        return "removed-" + checkpoint.memberId() + "-"
+                + TIMESTAMP_FORMAT.format(Instant.parse(checkpoint.startedAt()));
+    }
+
+    /** Returns the directories with the data that an operation has moved aside. */
+    public List<Path> findMovedAside(OperationCheckpoint checkpoint) {
+        return directory
+                .map(data -> data.findMovedAside(oldDataSuffix(checkpoint)))
+                .orElse(List.of());
+    }
+
+    /** Returns why etcd is prevented from starting, or empty if it is not or that cannot be determined. */
+    Optional<String> startBlockReason() {
         try {
-            return directory.isPresent() ? existingTargets(directory.get().plan(deadMemberId, timestamp)) : List.of();
+            return directory().startBlockReason();
         } catch (IOException e) {
-            return List.of();
+            log.debug("Cannot read the start barrier", e);
+            return Optional.empty();
         }
     }
 
-    private static List<Path> existingTargets(List<Rename> renames) {
-        return renames.stream().map(Rename::to).filter(Files::exists).toList();
-    }
-
     /** Returns a shell command that deletes the given directories. */
-    static String deleteCommand(List<Path> paths) {
+    public static String deleteCommand(List<Path> paths) {
         return "rm -r -- "
                 + paths.stream().map(path -> ShellWords.quote(path.toString())).collect(Collectors.joining(" "));
     }
 
-    /** Returns the current size of the data, or 0 if it cannot be read. */
+    /** Returns the current size of the data including the staged data, or 0 if it cannot be read. */
     public long sizeBytes() {
         try {
-            return directory.isPresent() ? directory.get().sizeInBytes() : 0;
+            return directory.isPresent()
+                    ? directory.get().sizeInBytes() + directory.get().staging().sizeInBytes()
+                    : 0;
         } catch (IOException | UncheckedIOException e) {
             // Files may disappear during the scan. The caller polls again shortly.
             log.debug("Cannot read the size of the data directory", e);

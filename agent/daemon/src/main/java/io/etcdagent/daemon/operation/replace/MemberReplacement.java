@@ -18,9 +18,12 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
+import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.datadir.wal.WalRecord;
+import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -30,38 +33,48 @@ import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The irreversible part of a recovery: removes the dead member and adds a new one, which copies its data from the
  * others. Every step is idempotent, so a restarted agent can resume at the phase in the checkpoint.
  *
- * <ul>
- *   <li>Until {@link Phase#MOVE_ASIDE} completes, the disk holds the dead member's data. The join settings are written
- *       before the data is moved, so that an etcd without data never bootstraps a new cluster.
- *   <li>From {@link Phase#ADD} on, the data belongs to the new member and is never moved. The same applies in any phase
- *       once this node has a new member that has started, regardless of who added it.
- *   <li>An extra start by the rescue timer or at boot is harmless in any phase. With the old data etcd fails as before,
- *       and without data it exits because it is not in the member list yet.
+ * * <ul>
+ *   <li>From {@link Phase#REMOVE} until the new data is installed, a start barrier makes the unit exit, whoever starts
+ *       it. It therefore never bootstraps a cluster, and never runs beside the {@link StagingEtcd}.
+ *   <li>The old data stays in place until the new data is complete.
+ *   <li>A member never loses its log: the leader assumes that a member keeps the entries it has acknowledged, and
+ *       crashes it otherwise. After an interrupted bootstrap, the learner is removed before its data is deleted.
+ *   <li>Once the local WAL belongs to the new member, it is never moved, regardless of who added that member.
  * </ul>
  */
 final class MemberReplacement {
+
+    private static final Logger log = LoggerFactory.getLogger(MemberReplacement.class);
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
     private static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
 
+    /** The staging etcd exits if it asks a peer that has not applied its addition yet, so it gets several attempts. */
+    private static final int MAX_STAGING_STARTS = 5;
+
+    private static final Duration STAGING_RETRY_DELAY = Duration.ofSeconds(1);
+    private static final Duration STAGING_STOP_TIMEOUT = Duration.ofSeconds(30);
+
     /** The phases of a replacement, in execution order. */
     private static final List<Phase> PHASES = List.of(
             Phase.REMOVE,
-            Phase.MOVE_ASIDE,
             Phase.ADD,
+            Phase.BOOTSTRAP,
+            Phase.MOVE_ASIDE,
             Phase.START,
             Phase.CATCH_UP,
             Phase.PROMOTE,
@@ -99,6 +112,7 @@ final class MemberReplacement {
     private final MemberLifecycle lifecycle;
     private final EtcdFailover etcd;
     private final MemberData memberData;
+    private final StagingEtcd stagingEtcd;
 
     private volatile boolean awaitingAcknowledgement;
     private volatile boolean acknowledged;
@@ -112,7 +126,8 @@ final class MemberReplacement {
             EtcdConnections connections,
             MemberLifecycle lifecycle,
             EtcdFailover etcd,
-            MemberData memberData) {
+            MemberData memberData,
+            StagingEtcd stagingEtcd) {
         this.run = run;
         this.localEtcd = localEtcd;
         this.observer = observer;
@@ -120,6 +135,7 @@ final class MemberReplacement {
         this.lifecycle = lifecycle;
         this.etcd = etcd;
         this.memberData = memberData;
+        this.stagingEtcd = stagingEtcd;
     }
 
     /** Starts the replacement. This is the point of no return. */
@@ -143,22 +159,13 @@ final class MemberReplacement {
                 // From the start phase on, only MemberStart arms the timer. If the agent cannot start etcd, the timer
                 // must fire instead of being postponed by every attempt.
                 run.timerRenewal().arm();
-            }
-            if (isBefore(Phase.ADD) && !hasNewMemberStarted()) {
-                removeDeadMember();
-                writeJoinSettings();
-                moveDataAside();
-            }
-            if (isBefore(Phase.START)) {
-                List<Member> downVoters = addNewMember();
+                List<Member> downVoters = replaceData(memberData.directory());
                 if (!downVoters.isEmpty()) {
                     return suspend(downVoters);
                 }
             }
             if (isBefore(Phase.VERIFY)) {
-                // Write the settings again, because the member list may have changed.
-                writeJoinSettings();
-                run.advance(Phase.START, "starting etcd without data");
+                run.advance(Phase.START, "starting etcd");
                 MemberStart memberStart = lifecycle.newStart(run);
                 memberStart.startIfNotRunning();
                 awaitCaughtUp(memberStart);
@@ -169,7 +176,38 @@ final class MemberReplacement {
             return verify();
         } catch (RetryLaterException e) {
             return unfinishedResult(String.valueOf(e.getMessage()));
+        } catch (IOException e) {
+            return unfinishedResult("Cannot replace the data: " + RestoredData.describe(e));
         }
+    }
+
+    /**
+     * Gives this node the data of a new member, and removes the start barrier.
+     *
+     * @return the down voters that prevent adding the member, or an empty list on success
+     */
+    private List<Member> replaceData(DataDirectory data) throws RetryLaterException, IOException, InterruptedException {
+        if (run.checkpoint().phase() == Phase.MOVE_ASIDE && data.hasStagedData()) {
+            stopAndBlockStart(data);
+            installStagedData(data);
+        } else if (hasJoined(data)) {
+            data.unblockStart();
+        } else {
+            stopAndBlockStart(data);
+            removeDeadMember();
+            // Read before the addition. Without learners, a second member takes the quorum until it has started.
+            String initialCluster = awaitContext().initialCluster();
+            List<Member> downVoters = addNewMember(data);
+            if (!downVoters.isEmpty()) {
+                return downVoters;
+            }
+            bootstrap(data, initialCluster);
+            advanceDurably(Phase.MOVE_ASIDE, "installing the new data");
+            stopAndBlockStart(data);
+            installStagedData(data);
+        }
+        data.deleteStaging();
+        return List.of();
     }
 
     /** Accepts a reported data mismatch, and returns false if there is none. May be called from any thread. */
@@ -200,7 +238,7 @@ final class MemberReplacement {
                 .withNext("To follow the progress", "etcd-agentctl status"));
     }
 
-    // ---- remove the dead member and move its data ----
+    // ---- remove the dead member ----
 
     /** Starts over if the new member was removed externally. A removed member can never rejoin. */
     private void startOverIfRemoved() throws RetryLaterException, InterruptedException {
@@ -212,15 +250,39 @@ final class MemberReplacement {
     }
 
     /**
-     * Returns whether this node already has a new member that has started, in which case the recovery continues with
-     * it. An operator may have replaced the dead member manually while the agent was down, or a reboot may have started
-     * the learner that a previous attempt added.
+     * Returns whether the local data already belongs to the new member, in which case the recovery continues with it. An
+     * operator may have replaced the dead member manually while the agent was down.
      */
-    private boolean hasNewMemberStarted() throws RetryLaterException, InterruptedException {
-        Optional<Member> startedMember = awaitContext().newMember(plan()).filter(Member::isStarted);
-        startedMember.ifPresent(member -> run.reportProgress(
-                member.label() + " has already replaced the dead member, so its data is left in place"));
-        return startedMember.isPresent();
+    private boolean hasJoined(DataDirectory data) throws RetryLaterException, IOException, InterruptedException {
+        Member member = awaitContext().newMember(plan()).orElse(null);
+        if (member == null || !belongsTo(data, member)) {
+            return false;
+        }
+        adopt(member);
+        run.reportProgress("the local data already belongs to " + run.node().label() + " and is left in place");
+        return true;
+    }
+
+    private static boolean belongsTo(DataDirectory data, Member member) throws IOException {
+        Optional<WalRecord.Metadata> metadata = data.readMetadata();
+        return metadata.isPresent() && new MemberId(metadata.get().memberId()).equals(member.id());
+    }
+
+    private void adopt(Member member) {
+        setPlan(plan().withAdded(member.id().hex()));
+        run.switchToMember(member.id());
+    }
+
+    /** The barrier comes first, because a reboot, the rescue timer or an operator can start the unit at any time. */
+    private void stopAndBlockStart(DataDirectory data) throws RetryLaterException, IOException {
+        data.blockStart(
+                run.id(),
+                run.checkpoint().kind().displayName() + " " + run.id() + " has not installed the new data yet.");
+        try {
+            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
+        } catch (UnitException e) {
+            throw new RetryLaterException("Cannot stop etcd", e);
+        }
     }
 
     private void advanceDurably(Phase phase, String message) throws RetryLaterException {
@@ -234,67 +296,27 @@ final class MemberReplacement {
     /** Removes the dead member. The caller has just checked the gates. */
     private void removeDeadMember() throws RetryLaterException, InterruptedException {
         ReplacementPlan plan = plan();
-        try {
-            // A reboot or the rescue timer may have started etcd with the old data.
-            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
-        } catch (UnitException e) {
-            throw new RetryLaterException("Cannot stop etcd", e);
-        }
+
         retry("remove the dead member", () -> {
             Optional<Member> deadMember = awaitContext().memberToRemove(plan);
             if (deadMember.isPresent()) {
-                etcd.call(
-                        CALL_TIMEOUT,
-                        (member, timeout) ->
-                                member.removeMember(deadMember.get().id(), timeout));
+                removeMember(deadMember.get().id());
             }
         });
     }
 
-    private void writeJoinSettings() throws RetryLaterException, InterruptedException {
-        String initialCluster = awaitContext().initialCluster();
-        try {
-            localEtcd.unit().joinSettings().write(initialCluster);
-        } catch (UnitException e) {
-            throw new RetryLaterException("Cannot write the join settings", e);
-        }
-    }
-
-    private void moveDataAside() throws RetryLaterException {
-        advanceDurably(Phase.MOVE_ASIDE, "moving the old data aside");
-        // Data that exists after a previous move was written by an etcd that started in the meantime.
-        boolean recreated = !oldDataPaths().isEmpty() && memberData.sizeBytes() > 0;
-        try {
-            List<Path> movedPaths = memberData.moveAside(
-                    run.checkpoint().memberId(), recreated ? OperationRun.nowInSeconds(run.time()) : startedAt());
-            run.reportProgress(
-                    movedPaths.isEmpty()
-                            ? "no data to move aside"
-                            : "moved the old data to "
-                                    + movedPaths.stream().map(Path::toString).collect(Collectors.joining(", ")));
-        } catch (IOException e) {
-            throw new RetryLaterException("Cannot move the old data aside", e);
-        }
-    }
-
-    /**
-     * Returns the directories with the old data. Their names contain the dead member's ID and the operation's start
-     * time.
-     */
-    private List<Path> oldDataPaths() {
-        return memberData.findMovedAside(run.checkpoint().memberId(), startedAt());
-    }
-
-    private Instant startedAt() {
-        return Instant.parse(run.checkpoint().startedAt());
+    private void removeMember(MemberId id) throws EtcdException {
+        etcd.call(CALL_TIMEOUT, (member, timeout) -> member.removeMember(id, timeout));
     }
 
     // ---- add the new member ----
 
     /** Adds this node to the cluster. Returns the down voters that prevent this, or an empty list on success. */
-    private List<Member> addNewMember() throws RetryLaterException, InterruptedException {
+    private List<Member> addNewMember(DataDirectory data)
+            throws RetryLaterException, IOException, InterruptedException {
         List<Member> downVoters = new ArrayList<>();
         advanceDurably(Phase.ADD, "adding this node to the cluster");
+        removeInterruptedLearner(data);
         retry("add the new member", () -> {
             ReplacementContext context = awaitContext();
             Optional<Member> existingMember = context.newMember(plan());
@@ -315,13 +337,40 @@ final class MemberReplacement {
                     return;
                 }
             }
-            setPlan(plan().withAdded(addedMember.id().hex()));
-            run.switchToMember(addedMember.id());
+            adopt(addedMember);
             advanceDurably(
                     Phase.ADD,
                     "added " + run.node().label() + (addedMember.learner() ? " as a learner" : " as a voter"));
         });
         return downVoters;
+    }
+
+    /**
+     * Removes a learner that has already run. etcd cannot reliably resume on a WAL that does not contain the member list
+     * yet, so the bootstrap starts over with a new learner.
+     */
+    private void removeInterruptedLearner(DataDirectory data)
+            throws RetryLaterException, IOException, InterruptedException {
+        Member member = awaitContext().newMember(plan()).orElse(null);
+        if (member == null || (!member.isStarted() && !belongsTo(data.staging(), member))) {
+            return;
+        }
+        if (!member.learner()) {
+            // Before etcd 3.4 the new member is a voter. The quorum may depend on it, so it continues with its data.
+            if (belongsTo(data.staging(), member)) {
+                return;
+            }
+            throw new RetryLaterException(
+                    member.label()
+                            + " has this node's peer URL, but its data is not on this host. Restore its data or remove that member.");
+        }
+        run.reportProgress("removing the learner " + member.id().hex() + " of an interrupted attempt");
+        retry("remove the learner", () -> {
+            if (awaitContext().cluster().find(member.id()).isPresent()) {
+                removeMember(member.id());
+            }
+        });
+        setPlan(plan().withAdded(null));
     }
 
     /**
@@ -347,6 +396,70 @@ final class MemberReplacement {
                 .withNext(
                         "If that host is permanently lost",
                         "etcdctl member remove " + downVoters.get(0).id().hex());
+    }
+
+    // ---- create the new member's data ----
+
+    /** Runs the staging etcd until it has received the cluster's data. */
+    private void bootstrap(DataDirectory data, String initialCluster)
+            throws RetryLaterException, IOException, InterruptedException {
+        advanceDurably(Phase.BOOTSTRAP, "copying the cluster's data into a staging directory");
+        Optional<MemberId> stagedId = data.staging().readMetadata().map(metadata -> new MemberId(metadata.memberId()));
+        if (!run.node().member().equals(stagedId.orElse(null))) {
+            data.deleteStaging();
+        }
+        data.createStaging();
+        for (int attempt = 1; ; attempt++) {
+            try (StagingEtcd.Instance instance = stagingEtcd.start(data.staging(), initialCluster)) {
+                if (awaitReady(instance)) {
+                    instance.requestStop();
+                    poller().poll(run.time().after(STAGING_STOP_TIMEOUT), instance::isRunning, running -> !running);
+                    return;
+                }
+                if (attempt == MAX_STAGING_STARTS
+                        || data.staging().readMetadata().isPresent()) {
+                    throw new RetryLaterException(
+                            "The temporary etcd that copies the data has exited: " + instance.lastMessage());
+                }
+            }
+            sleep(STAGING_RETRY_DELAY);
+        }
+    }
+
+    /** Returns false if etcd exits first. There is no overall timeout, because the time depends on the database size. */
+    private boolean awaitReady(StagingEtcd.Instance instance)
+            throws RetryLaterException, IOException, InterruptedException {
+        long initialBytes = memberData.sizeBytes();
+        long maxBytes = initialBytes;
+        Deadline nextProgressReport = run.time().after(PROGRESS_INTERVAL);
+        Deadline deadline = newDeadline();
+        while (!instance.isReady()) {
+            if (!instance.isRunning()) {
+                return false;
+            }
+            long bytes = memberData.sizeBytes();
+            if (bytes > maxBytes) {
+                maxBytes = bytes;
+                deadline = newDeadline();
+            }
+            if (deadline.isExpired()) {
+                throw new RetryLaterException("No data has arrived from the leader for "
+                        + lifecycle.verifyTimeout().toSeconds()
+                        + " s. Check that the other members can reach this host's peer URL. Last log line: "
+                        + instance.lastMessage());
+            }
+            if (nextProgressReport.isExpired()) {
+                run.reportProgress(FileSize.format(maxBytes - initialBytes) + " staged");
+                nextProgressReport = run.time().after(PROGRESS_INTERVAL);
+            }
+            sleep(POLL_INTERVAL);
+        }
+        return true;
+    }
+
+    private void installStagedData(DataDirectory data) throws IOException {
+        data.installStaged(MemberData.oldDataSuffix(run.checkpoint()));
+        memberData.findMovedAside(run.checkpoint()).forEach(path -> log.info("The old data is in {}", path));
     }
 
     // ---- start the new member ----
@@ -502,7 +615,7 @@ final class MemberReplacement {
     }
 
     private OperationResult finish(OperationState state, Notice outcome) {
-        List<Path> oldDataPaths = oldDataPaths();
+        List<Path> oldDataPaths = memberData.findMovedAside(run.checkpoint());
         Notice notice = outcome.withDetails(oldDataPaths.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList())
@@ -511,9 +624,8 @@ final class MemberReplacement {
             notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths));
         }
         return run.finish(
-                "removing the join settings, the rescue timer and the disruption record",
+                "removing the rescue timer and the disruption record",
                 () -> {
-                    localEtcd.unit().joinSettings().clear();
                     localEtcd.unit().rescueTimer().disarm();
                     run.removeRecord();
                 },

@@ -63,7 +63,7 @@ final class RebuildDetector {
                         && readRecord(cluster).isPresent());
     }
 
-    private boolean hasDataOfOtherCluster(ClusterView cluster) {
+    boolean hasDataOfOtherCluster(ClusterView cluster) {
         Optional<ClusterId> localClusterId = restoredData.localClusterId();
         return localClusterId.isPresent()
                 && !localClusterId.equals(cluster.members().map(MemberList::clusterId));

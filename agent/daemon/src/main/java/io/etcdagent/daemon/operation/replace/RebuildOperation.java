@@ -57,7 +57,7 @@ import org.slf4j.LoggerFactory;
  * that members of different clusters never accept each other's data, and {@link OtherClusters} reports such a split on
  * every node.
  *
- * <p>The point of no return is the first rename in {@link Phase#MOVE_ASIDE}. The gates are checked again immediately
+ * <p>The point of no return is the start barrier in {@link Phase#MOVE_ASIDE}. The gates are checked again immediately
  * before it, including after an agent restart. Until then, a failure leaves the unit and the data unchanged.
  */
 final class RebuildOperation extends Operation {
@@ -119,8 +119,8 @@ final class RebuildOperation extends Operation {
             if (!resumed) {
                 prepare();
             }
-            if (!run.checkpoint().hasReachedStart() && !restoredData.hasRenamed(oldDataSuffix())) {
-                checkBeforeRename();
+            if (!run.checkpoint().hasReachedStart() && !restoredData.isInstalling(oldDataSuffix())) {
+                checkBeforeInstalling();
             }
             return createCluster();
         } catch (OperationAbortedException e) {
@@ -225,7 +225,7 @@ final class RebuildOperation extends Operation {
     }
 
     /** Checks that the staged data is still current. It may be arbitrarily old if the agent was restarted. */
-    private void checkBeforeRename()
+    private void checkBeforeInstalling()
             throws OperationAbortedException, UnitException, IOException, InterruptedException {
         RebuildManifest manifest = restoredData
                 .readManifest()
@@ -279,9 +279,8 @@ final class RebuildOperation extends Operation {
     private OperationResult createCluster()
             throws UnitException, IOException, OperationStoreException, InterruptedException {
         if (!run.checkpoint().hasReachedStart()) {
-            // An etcd that starts between the renames would create a new WAL, so disarm the timer. A reboot may already
-            // have started etcd.
-            localEtcd.unit().rescueTimer().disarm();
+            restoredData.blockStart(oldDataSuffix(), "Rebuild " + run.id() + " is replacing the data.");
+            // A reboot may have started etcd on the new data before the checkpoint was written.
             localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
             restoredData.install(oldDataSuffix());
             // Arm the timer before writing the checkpoint, which may hang or fail on a bad disk.
@@ -307,7 +306,7 @@ final class RebuildOperation extends Operation {
                 "removing the rescue timer and the state of the old cluster",
                 () -> {
                     localEtcd.unit().rescueTimer().disarm();
-                    localEtcd.unit().joinSettings().clear();
+
                     removeOldRecord();
                     restoredData.deleteStaged();
                 },
@@ -324,8 +323,7 @@ final class RebuildOperation extends Operation {
         restoredData
                 .findMovedAside(oldDataSuffix())
                 .forEach(path -> details.add("The old data was preserved: " + path));
-        String joinCommand =
-                OtherClusters.joinCommand(localEtcd.unit().manualCommands().unit());
+
         if (conflictingClusters.isEmpty()) {
             return OperationResult.of(
                     OperationState.SUCCEEDED,
@@ -333,7 +331,7 @@ final class RebuildOperation extends Operation {
                             .withDetails(details)
                             .withDetail("Keep the lost hosts powered off, or disable etcd on them:"
                                     + " together they could revive the old cluster.")
-                            .withNext("Once etcd is down on all other hosts, rejoin one host at a time", joinCommand));
+                            .withNext("On each other host, run", OtherClusters.JOIN_COMMAND));
         }
         return OperationResult.of(
                 OperationState.FAILED,
@@ -343,7 +341,7 @@ final class RebuildOperation extends Operation {
                         .withDetails(details)
                         .withNext(
                                 "Stop etcd on all hosts of the other cluster, then run on one of them at a time",
-                                joinCommand));
+                                OtherClusters.JOIN_COMMAND));
     }
 
     private static String describeRevision(RebuildManifest manifest) {

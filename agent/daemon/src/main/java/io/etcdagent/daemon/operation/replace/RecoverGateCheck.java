@@ -17,9 +17,10 @@ import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
-import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -35,6 +36,7 @@ final class RecoverGateCheck implements OperationGates {
     private final ClusterObserver observer;
     private final GateCheck stopGates;
     private final MemberData memberData;
+    private final StagingEtcd stagingEtcd;
     private final RebuildDetector rebuildDetector;
 
     /** Cached after the first diagnosis under the lock, because stopping etcd would change the result. */
@@ -45,11 +47,13 @@ final class RecoverGateCheck implements OperationGates {
             ClusterObserver observer,
             GateCheck stopGates,
             MemberData memberData,
+            StagingEtcd stagingEtcd,
             RebuildDetector rebuildDetector) {
         this.localEtcd = localEtcd;
         this.observer = observer;
         this.stopGates = stopGates;
         this.memberData = memberData;
+        this.stagingEtcd = stagingEtcd;
         this.rebuildDetector = rebuildDetector;
     }
 
@@ -83,18 +87,22 @@ final class RecoverGateCheck implements OperationGates {
 
     /**
      * Evaluates the gates in a rebuilt cluster that the agent has not switched to yet. That cluster's lock and
-     * disruption record are checked after the switch.
+     * disruption record are checked after the switch. The local etcd may still be running: it belongs to the old cluster, which has no quorum, and is stopped before the switch.
      */
     List<GateView> evaluateBeforeJoining(OperationRequest request, ClusterView rebuiltView, FailureCause cause) {
         HealthObservation localObservation = observer.observe();
-        if (localObservation.unit().isPresent()
-                && !localObservation.unit().get().isDown()) {
-            return List.of(RecoverGates.oldClusterStillRunning(
-                    localEtcd.unit().manualCommands().unit()));
-        }
+
         HealthObservation observation = new HealthObservation(
                 rebuiltView, localObservation.unit(), localObservation.unitFailure(), localObservation.observedAt());
-        return evaluate(request, observation, new LockState.Free(), new RecordState.None(), cause);
+        List<GateView> gates = evaluate(request, observation, new LockState.Free(), new RecordState.None(), cause);
+        // A fork keeps the cluster ID, and the local member may then belong to the cluster that should survive.
+        if (rebuildDetector.hasDataOfOtherCluster(rebuiltView)) {
+            gates.replaceAll(gate -> gate.is(GateId.MEMBER_DEAD)
+                    ? GateView.pass(
+                            GateId.MEMBER_DEAD, "The local member belongs to the old cluster, which has no quorum.")
+                    : gate);
+        }
+        return gates;
     }
 
     private List<GateView> evaluate(
@@ -103,7 +111,7 @@ final class RecoverGateCheck implements OperationGates {
             LockState lockState,
             RecordState recordState,
             FailureCause cause) {
-        String deadId = deadMemberId(observation.cluster()).orElse("unknown");
+
         long maxDbSize = observation
                 .cluster()
                 .statuses()
@@ -117,8 +125,8 @@ final class RecoverGateCheck implements OperationGates {
                         lockState,
                         recordState,
                         localEtcd.configuredMember(),
-                        joinBlocker(),
-                        memberData.check(deadId, maxDbSize),
+                        stagingEtcd.check(),
+                        memberData.check(maxDbSize),
                         cause,
                         localEtcd.unit().manualCommands()),
                 GateCheck.overrides(request)));
@@ -130,17 +138,13 @@ final class RecoverGateCheck implements OperationGates {
         return LocalNode.memberId(localEtcd.configuredMember(), cluster).map(MemberId::hex);
     }
 
-    private Optional<String> joinBlocker() {
-        try {
-            return localEtcd.unit().joinSettings().blocker();
-        } catch (UnitException e) {
-            return Optional.of("cannot read the unit: " + e.getMessage());
-        }
-    }
-
     private FailureCause diagnose(HealthObservation observation) {
         if (rebuildDetector.isLocalNodeExcluded(observation.cluster())) {
             return rebuildDetector.failureCause(observation.cluster());
+        }
+        Optional<String> blockReason = memberData.startBlockReason();
+        if (blockReason.isPresent()) {
+            return new FailureCause.Recoverable(DiagnosisId.START_BLOCKED.wireName(), blockReason.get());
         }
         DiagnosisReport report = localEtcd.diagnose(observation);
         if (!report.findings().isEmpty()) {

@@ -31,6 +31,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
@@ -62,6 +63,9 @@ final class RecoverOperation extends Operation {
     private final MemberData memberData;
     private final OtherClusters otherClusters;
     private final RebuildDetector rebuildDetector;
+
+    /** Whether this recovery has stopped a member of a cluster that was since rebuilt. It is never started again. */
+    private boolean stoppedOldMember;
 
     RecoverOperation(
             OperationRun run,
@@ -133,10 +137,18 @@ final class RecoverOperation extends Operation {
                 // If the undo is unfinished, stay in the rebuilt cluster so that crash recovery can remove the record.
                 previousCluster.ifPresent(otherClusters::switchTo);
             }
-            return result;
+            return stoppedOldMember ? withOldMemberStopped(result) : result;
         } finally {
             stop.releaseLock();
         }
+    }
+
+    /** Replaces the summary of an undone recovery, which would otherwise claim that nothing was changed. */
+    private static OperationResult withOldMemberStopped(OperationResult result) {
+        return result.withNotice(new Notice(
+                "Recovery " + result.state().wireName() + ". etcd stays stopped, because its cluster was rebuilt.",
+                result.notice().details(),
+                result.notice().next()));
     }
 
     /** Puts the warning before the other details. */
@@ -167,10 +179,23 @@ final class RecoverOperation extends Operation {
         }
         Optional<MemberList> previousMembers = observer.observeCluster().members();
         gateCheck.setFailureCause(cause);
+        stopOldMember();
         run.reportProgress("joining cluster " + rebuiltMembers.get().clusterId().hex());
         otherClusters.switchTo(rebuiltMembers.get());
         procedure.localNode().ifPresent(node -> run.setMember(node.cluster(), node.member()));
         return previousMembers;
+    }
+
+    /**
+     * Stops a local member of the old cluster. That cluster has no quorum to lose, and the member would help it to regain one.
+     */
+    private void stopOldMember() throws OperationAbortedException {
+        run.enterPhase(Phase.CHECK, "the cluster was rebuilt on another host");
+        if (!run.wasKeptDown()) {
+            run.reportProgress("stopping etcd, which still belongs to the old cluster");
+            stopEtcd();
+            stoppedOldMember = true;
+        }
     }
 
     /** Takes a snapshot of a healthy voter, preferring a follower to spare the leader. */
@@ -274,9 +299,10 @@ final class RecoverOperation extends Operation {
                     OperationState.FAILED,
                     "Recovery abandoned: " + label + " was started externally and is healthy again.");
             try {
+                memberData.directory().unblockStart();
                 procedure.cleanUp(run.checkpoint());
                 return Optional.of(result);
-            } catch (CoordinationException | OperationStoreException e) {
+            } catch (IOException | CoordinationException | OperationStoreException e) {
                 return Optional.of(result.withPendingCleanup("Cleanup failed: " + e.getMessage()));
             }
         }
@@ -305,7 +331,7 @@ final class RecoverOperation extends Operation {
         ClusterView cluster;
         if (rebuiltMembers.isPresent()) {
             cluster = otherClusters.preview(rebuiltMembers.get());
-            run.reportProgress("would join the rebuilt cluster "
+            run.reportProgress("would stop etcd if it is running, and join the rebuilt cluster "
                     + rebuiltMembers.get().clusterId().hex());
             gates = gateCheck.evaluateBeforeJoining(run.request(), cluster, rebuildDetector.failureCause(cluster));
         } else {
@@ -325,7 +351,7 @@ final class RecoverOperation extends Operation {
         plan.removed()
                 .ifPresent(deadId -> events.enterPhase(
                         Phase.REMOVE, "would remove member " + deadId.hex() + " from the cluster (irreversible)"));
-        events.enterPhase(Phase.MOVE_ASIDE, "would move the old data aside without deleting it");
+
         events.enterPhase(
                 Phase.ADD,
                 plan.added()
@@ -342,9 +368,9 @@ final class RecoverOperation extends Operation {
                     + " so the recovery would wait for "
                     + downVoters.stream().map(Member::label).collect(Collectors.joining(", ")));
         }
-        events.enterPhase(
-                Phase.START,
-                "would start etcd with an empty data directory and --initial-cluster=" + context.initialCluster());
+        events.enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data into a staging directory");
+        events.enterPhase(Phase.MOVE_ASIDE, "would install the new data and keep the old data");
+        events.enterPhase(Phase.START, "would start etcd with its settings unchanged");
         if (context.supportsLearners()) {
             events.enterPhase(
                     Phase.PROMOTE,

@@ -39,6 +39,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
     private final GateCheck stopGates;
     private final EtcdFailover etcd;
     private final MemberData memberData;
+    private final StagingEtcd stagingEtcd;
     private final OtherClusters otherClusters;
     private final RebuildDetector rebuildDetector;
 
@@ -57,6 +58,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
             GateCheck stopGates,
             EtcdFailover etcd,
             MemberData memberData,
+            StagingEtcd stagingEtcd,
             RestoredData restoredData,
             OtherClusters otherClusters,
             Supplier<Optional<LocalNode>> configuredNode,
@@ -67,6 +69,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
         this.stopGates = stopGates;
         this.etcd = etcd;
         this.memberData = memberData;
+        this.stagingEtcd = stagingEtcd;
         this.otherClusters = otherClusters;
         this.rebuildDetector = new RebuildDetector(localEtcd, connections, restoredData, keys.rebuild());
     }
@@ -97,14 +100,14 @@ public final class RecoverProcedure extends ReplacementProcedure {
                 lifecycle,
                 this,
                 newGateCheck(),
-                new MemberReplacement(run, localEtcd, observer, connections, lifecycle, etcd, memberData),
+                new MemberReplacement(run, localEtcd, observer, connections, lifecycle, etcd, memberData, stagingEtcd),
                 memberData,
                 otherClusters,
                 rebuildDetector);
     }
 
     private RecoverGateCheck newGateCheck() {
-        return new RecoverGateCheck(localEtcd, observer, stopGates, memberData, rebuildDetector);
+        return new RecoverGateCheck(localEtcd, observer, stopGates, memberData, stagingEtcd, rebuildDetector);
     }
 
     @Override

@@ -75,10 +75,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         if (PhaseRules.mayHaveArmedTimer(checkpoint.phase())) {
             try {
                 localEtcd.unit().rescueTimer().disarm();
-                if (checkpoint.isCommittedReplacement()) {
-                    // Before the commit, any join settings belong to a previous recovery that still needs them.
-                    localEtcd.unit().joinSettings().clear();
-                }
+
             } catch (UnitException e) {
                 log.warn("{}", e.getMessage());
             }

@@ -16,8 +16,6 @@ import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
-import io.etcdagent.datadir.wal.WalReader;
-import io.etcdagent.datadir.wal.WalRecord;
 import io.etcdagent.datadir.wal.WalWrites;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.systemd.Command;
@@ -26,18 +24,13 @@ import java.net.URI;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
-import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -55,9 +48,6 @@ public final class RestoredData {
 
     /** Enough for 8 GiB, the largest recommended database, on a slow disk. */
     private static final Duration RESTORE_TIMEOUT = Duration.ofHours(1);
-
-    /** The staging directory within the data directory. etcd ignores it, and the agent may delete it. */
-    private static final String STAGING_NAME = "restored-by-etcd-agent";
 
     /** Describes the staged data. Nothing is installed without this file. */
     private static final String MANIFEST_NAME = "manifest.json";
@@ -132,10 +122,8 @@ public final class RestoredData {
 
     /** Returns the cluster ID in the local WAL, or empty if it cannot be read. */
     Optional<ClusterId> localClusterId() {
-        try (WalReader reader = WalReader.open(walDirectory(), LockTable.system())) {
-            return reader.next().orElse(null) instanceof WalRecord.Metadata metadata
-                    ? Optional.of(new ClusterId(metadata.clusterId()))
-                    : Optional.empty();
+        try {
+            return data().readMetadata().map(metadata -> new ClusterId(metadata.clusterId()));
         } catch (IOException e) {
             return Optional.empty();
         }
@@ -230,15 +218,15 @@ public final class RestoredData {
             return Optional.of("The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH."
                     + " Install it, or copy it to /usr/local/bin.");
         }
-        DataDirectory data = new DataDirectory(dataDirectory(), requireMember().walDirectory());
+        DataDirectory data = data();
         try {
-            data.plan("0", Instant.EPOCH);
+            data.checkReplaceable();
         } catch (IOException e) {
             return Optional.of("The old data cannot be moved aside: " + e.getMessage() + ".");
         }
         long requiredBytes = info.fileBytes() + MemberData.MARGIN_BYTES;
         long freeBytes = data.usableSpace();
-        return freeBytes >= requiredBytes || Files.exists(dataDirectory().resolve(STAGING_NAME))
+        return freeBytes >= requiredBytes || Files.exists(data.staging().path())
                 ? Optional.empty()
                 : Optional.of("The restore needs " + FileSize.format(requiredBytes)
                         + " in addition to the old data, but only " + FileSize.format(freeBytes) + " is free in "
@@ -251,6 +239,10 @@ public final class RestoredData {
                 .flatMap(name -> toolDirectories.stream().map(directory -> directory.resolve(name)))
                 .filter(Files::isExecutable)
                 .findFirst();
+    }
+
+    private DataDirectory data() throws IOException {
+        return new DataDirectory(dataDirectory(), requireMember().walDirectory());
     }
 
     private Path dataDirectory() throws IOException {
@@ -327,13 +319,13 @@ public final class RestoredData {
                 "--initial-cluster-token=" + token,
                 "--initial-advertise-peer-urls="
                         + requireMember().peerUrls().stream().map(URI::toString).collect(Collectors.joining(",")),
-                "--data-dir=" + dataDirectory().resolve(STAGING_NAME)));
-        separateWalDirectory().ifPresent(wal -> argv.add("--wal-dir=" + walStagingDirectory(wal)));
+                "--data-dir=" + data().staging().path(),
+                "--wal-dir=" + data().staging().walPath()));
         if (canBumpRevision()) {
             // A client that resumes a watch then gets an error and resynchronizes instead of missing events.
             argv.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
         }
-        Path database = MemberFiles.databaseFile(dataDirectory().resolve(STAGING_NAME));
+        Path database = MemberFiles.databaseFile(data().staging().path());
         Command.Result result = new Command(argv, RESTORE_TIMEOUT).run();
         // Moving the old data aside is irreversible, so verify that the new data exists.
         if (!result.succeeded() || !Files.exists(database)) {
@@ -354,7 +346,7 @@ public final class RestoredData {
     /** Marks the staged data as complete. */
     void writeManifest(RebuildManifest manifest) throws IOException {
         manifestFile().write(VersionedJson.write(manifest));
-        AtomicFile.syncParent(dataDirectory().resolve(STAGING_NAME));
+        AtomicFile.syncParent(data().staging().path());
     }
 
     /** Returns the manifest, or empty if there is no complete staged data. */
@@ -372,98 +364,45 @@ public final class RestoredData {
     }
 
     private AtomicFile manifestFile() throws IOException {
-        return new AtomicFile(dataDirectory().resolve(STAGING_NAME).resolve(MANIFEST_NAME));
-    }
-
-    /** Returns the WAL directory if it is outside the member directory. */
-    private Optional<Path> separateWalDirectory() throws IOException {
-        Path data = dataDirectory().resolve("member");
-        return requireMember().walDirectory().filter(wal -> !wal.startsWith(data));
-    }
-
-    private static Path walStagingDirectory(Path wal) {
-        return wal.resolveSibling(wal.getFileName() + "." + STAGING_NAME);
+        return new AtomicFile(data().staging().path().resolve(MANIFEST_NAME));
     }
 
     /** Deletes the staged data, if any. */
     void deleteStaged() {
         try {
-            // Delete the manifest first, so that partly deleted data is never mistaken for partly installed data.
-            manifestFile().remove();
-            deleteRecursively(dataDirectory().resolve(STAGING_NAME));
-            Optional<Path> wal = separateWalDirectory();
-            if (wal.isPresent()) {
-                deleteRecursively(walStagingDirectory(wal.get()));
-            }
+            data().deleteStaging();
         } catch (IOException e) {
             log.warn("Cannot delete the staged data: {}", e.toString());
-        }
-    }
-
-    private static void deleteRecursively(Path directory) throws IOException {
-        if (!Files.exists(directory)) {
-            return;
-        }
-        try (Stream<Path> files = Files.walk(directory)) {
-            for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(file);
-            }
         }
     }
 
     // ---- installing ----
 
     /**
-     * Replaces the member's data with the staged data, or completes that after a crash. A database file is never left
-     * next to a WAL that does not belong to it.
+     * Prevents etcd from starting until {@link #install} has finished. This is the point of no return of a rebuild.
+     *
+     * @param suffix identifies the rebuild, as in {@link #install}
+     */
+    void blockStart(String suffix, String reason) throws IOException {
+        data().blockStart(suffix, reason);
+    }
+
+    /**
+     * Replaces the member's data with the staged data, or completes that after a crash.
      *
      * @param suffix the suffix for the directories with the old data
      */
     void install(String suffix) throws IOException {
-        Map<Path, Path> moves = destinations();
-        for (Map.Entry<Path, Path> move : moves.entrySet()) {
-            Path destination = move.getValue();
-            // Also moves data written by an etcd that started in the meantime.
-            if (Files.exists(move.getKey()) && Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
-                log.info("Moved {} to {}", destination, new AtomicFile(destination).moveAside(suffix));
-            }
-        }
-        for (Map.Entry<Path, Path> move : moves.entrySet()) {
-            if (Files.exists(move.getKey())) {
-                Files.move(move.getKey(), move.getValue(), StandardCopyOption.ATOMIC_MOVE);
-                AtomicFile.syncParent(move.getValue());
-            }
-        }
+        data().installStaged(suffix);
     }
 
-    /** Maps each staging directory to its destination. */
-    private Map<Path, Path> destinations() throws IOException {
-        Map<Path, Path> destinations = new LinkedHashMap<>();
-        destinations.put(
-                dataDirectory().resolve(STAGING_NAME).resolve("member"),
-                dataDirectory().resolve("member"));
-        separateWalDirectory().ifPresent(wal -> destinations.put(walStagingDirectory(wal), wal));
-        return destinations;
-    }
-
-    /** Returns whether {@link #install} has renamed anything, which is the point of no return of a rebuild. */
-    boolean hasRenamed(String suffix) throws IOException {
-        return !findMovedAside(suffix).isEmpty()
-                || (readManifest().isPresent()
-                        && destinations().keySet().stream().anyMatch(Files::notExists));
+    /** Returns whether the rebuild has passed its point of no return. */
+    boolean isInstalling(String suffix) throws IOException {
+        return data().isStartBlockedBy(suffix) || data().isOldDataMoved();
     }
 
     /** Returns the directories with the old data, or an empty list if the member had none. */
     List<Path> findMovedAside(String suffix) throws IOException {
-        List<Path> paths = new ArrayList<>();
-        for (Path destination : destinations().values()) {
-            String prefix = destination.getFileName() + "." + suffix + "-";
-            for (int number = 1;
-                    Files.exists(destination.resolveSibling(prefix + number), LinkOption.NOFOLLOW_LINKS);
-                    number++) {
-                paths.add(destination.resolveSibling(prefix + number));
-            }
-        }
-        return paths;
+        return data().findMovedAside(suffix);
     }
 }

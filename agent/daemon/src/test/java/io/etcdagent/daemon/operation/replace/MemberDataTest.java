@@ -9,16 +9,13 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.storage.DataDirectory;
-import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.time.Time;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FileTree;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -28,9 +25,6 @@ import org.junit.jupiter.api.io.TempDir;
 class MemberDataTest {
 
     private static final long MIB = 1L << 20;
-    private static final Instant TIMESTAMP = Instant.parse("2026-11-27T03:00:00Z");
-    private static final Time TIME = new FakeTime(System::nanoTime, () -> TIMESTAMP);
-    private static final String DEAD_ID = "8000000000000001";
 
     @TempDir
     Path directory;
@@ -39,7 +33,7 @@ class MemberDataTest {
     void check_sameFileSystem_requiresSpaceForDataAndSnapshot() throws IOException {
         createMemberFiles();
 
-        DataState.Movable movable = assertMovable(memberData().check(DEAD_ID, 400 * MIB));
+        DataState.Movable movable = assertMovable(memberData().check(400 * MIB));
 
         assertEquals((400 + 100 + 256 + 400) * MIB, movable.requiredBytes());
         assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());
@@ -55,71 +49,41 @@ class MemberDataTest {
         assumeTrue(Files.isDirectory(tmpfs) && device(tmpfs) != device(directory), "requires two file systems");
         createMemberFiles();
 
-        DataState.Movable movable =
-                assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs, TIME).check(DEAD_ID, 400 * MIB));
+        DataState.Movable movable = assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs).check(400 * MIB));
 
         assertEquals((400 + 100 + 256) * MIB, movable.requiredBytes());
         assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());
     }
 
     @Test
-    void check_describesPlannedMove() throws IOException {
-        assertEquals("", assertMovable(memberData().check(DEAD_ID, 0)).description());
+    void check_listsExistingData() throws IOException {
+        assertEquals(List.of(), assertMovable(memberData().check(0)).paths());
         createMemberFiles();
 
         assertEquals(
-                dataPath().resolve("member") + " to "
-                        + dataPath().resolve("member.removed-" + DEAD_ID + "-20261127T030000Z"),
-                assertMovable(memberData().check(DEAD_ID, 0)).description());
+                List.of(dataPath().resolve("member")),
+                assertMovable(memberData().check(0)).paths());
     }
 
     @Test
-    void check_dataInsideWalDirectory_isImmovable() throws IOException {
-        Files.createDirectories(directory.resolve("wal/data/member"));
-        MemberData nested = new MemberData(
-                Optional.of(new DataDirectory(directory.resolve("wal/data"), Optional.of(directory.resolve("wal")))),
-                directory,
-                TIME);
+    void check_memberIsSymlink_isImmovable() throws IOException {
+        Files.createDirectories(dataPath());
+        Files.createSymbolicLink(dataPath().resolve("member"), directory);
 
-        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, nested.check(DEAD_ID, 0));
-        assertTrue(immovable.reason().contains("is inside the WAL directory"), immovable.reason());
-        assertTrue(immovable.remedy().contains("etcd-agentctl recover --dry-run"), immovable.remedy());
-        IOException exception = assertThrows(IOException.class, () -> nested.moveAside(DEAD_ID, TIMESTAMP));
-        assertTrue(
-                String.valueOf(exception.getMessage()).contains("is inside the WAL directory"), exception.toString());
+        assertInstanceOf(DataState.Immovable.class, memberData().check(0));
     }
 
     @Test
     void check_unknownSpaceOrDirectory_isImmovable() throws IOException {
-        MemberData missingStateDirectory =
-                new MemberData(Optional.of(dataDirectory()), directory.resolve("none"), TIME);
-        DataState.Immovable unreadable =
-                assertInstanceOf(DataState.Immovable.class, missingStateDirectory.check(DEAD_ID, 0));
+        MemberData missingStateDirectory = new MemberData(Optional.of(dataDirectory()), directory.resolve("none"));
+        DataState.Immovable unreadable = assertInstanceOf(DataState.Immovable.class, missingStateDirectory.check(0));
         assertTrue(unreadable.reason().contains("cannot determine the free disk space"), unreadable.reason());
 
-        MemberData withoutDataDirectory = new MemberData(Optional.empty(), directory, TIME);
-        DataState.Immovable immovable =
-                assertInstanceOf(DataState.Immovable.class, withoutDataDirectory.check(DEAD_ID, 0));
+        MemberData withoutDataDirectory = new MemberData(Optional.empty(), directory);
+        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, withoutDataDirectory.check(0));
         assertTrue(immovable.remedy().contains("etcd-agent --check-config"), immovable.remedy());
-        assertThrows(IOException.class, () -> withoutDataDirectory.moveAside(DEAD_ID, TIMESTAMP));
-        assertEquals(List.of(), withoutDataDirectory.findMovedAside(DEAD_ID, TIMESTAMP));
+        assertThrows(IOException.class, withoutDataDirectory::directory);
         assertEquals(0, withoutDataDirectory.sizeBytes());
-    }
-
-    @Test
-    void moveAside_isIdempotentAndFoundByMemberAndTime() throws IOException {
-        assertEquals(List.of(), memberData().moveAside(DEAD_ID, TIMESTAMP));
-        createMemberFiles();
-        Path oldData = dataPath().resolve("member.removed-" + DEAD_ID + "-20261127T030000Z");
-        assertEquals(List.of(), memberData().findMovedAside(DEAD_ID, TIMESTAMP));
-
-        assertEquals(List.of(oldData), memberData().moveAside(DEAD_ID, TIMESTAMP));
-        assertEquals(List.of(oldData), memberData().moveAside(DEAD_ID, TIMESTAMP), "must be idempotent");
-
-        assertEquals("a database", Files.readString(oldData.resolve("snap/db")));
-        assertEquals(List.of(oldData), memberData().findMovedAside(DEAD_ID, TIMESTAMP));
-        assertEquals(List.of(), memberData().findMovedAside(DEAD_ID, TIMESTAMP.plusSeconds(1)));
-        assertEquals(List.of(), memberData().findMovedAside("8000000000000002", TIMESTAMP));
     }
 
     /** Uses a real shell, because operators paste the command into one. */
@@ -172,7 +136,7 @@ class MemberDataTest {
     }
 
     private MemberData memberData() {
-        return new MemberData(Optional.of(dataDirectory()), directory, TIME);
+        return new MemberData(Optional.of(dataDirectory()), directory);
     }
 
     private DataDirectory dataDirectory() {

@@ -21,6 +21,7 @@ import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.TestEngine;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.GateId;
@@ -126,7 +127,8 @@ final class MemberReplacementTest {
                 engine.lifecycle(),
                 new EtcdFailover(
                         () -> List.of(engine.localEtcd().connection()), Duration.ofSeconds(1), System::nanoTime),
-                new MemberData(Optional.empty(), Path.of("/nowhere"), time));
+                new MemberData(Optional.empty(), Path.of("/nowhere")),
+                FakeStagingEtcd.UNAVAILABLE);
         onSleep = replacement::acknowledge;
         return replacement;
     }

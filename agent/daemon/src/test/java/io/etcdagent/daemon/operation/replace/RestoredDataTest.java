@@ -22,7 +22,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests how staged data is installed. {@code RebuildIT} covers the restore with etcd's own tool. */
+/** Tests the state of a rebuild on the disk. {@code RebuildIT} covers the restore with etcd's own tool. */
 class RestoredDataTest {
 
     private static final String SUFFIX = "removed-op-1";
@@ -57,35 +57,24 @@ class RestoredDataTest {
     }
 
     @Test
-    void install_replacesAndKeepsOldData() throws IOException {
-        write("data/member/db", "old");
-        write("data/restored-by-etcd-agent/member/db", "new");
-
-        restoredData().install(SUFFIX);
-        restoredData().install(SUFFIX);
-
-        assertEquals("new", read("data/member/db"));
-        assertEquals("old", read("data/member.removed-op-1-1/db"));
-        assertEquals(
-                List.of(directory.resolve("data/member.removed-op-1-1")),
-                restoredData().findMovedAside(SUFFIX));
-    }
-
-    @Test
-    void hasRenamed_noOldData_isTrueAfterInstall() throws IOException {
-        write("data/restored-by-etcd-agent/member/db", "new");
+    void isInstalling_isTrueFromOwnBarrierUntilStagingIsDeleted() throws IOException {
+        write("data/staged-by-etcd-agent/member/snap/db", "new");
         RebuildManifest manifest = new RebuildManifest(
                 new RebuildParameters(null, "c", false), new PreStopState(true, 1, 2), List.of(), 3, 4, 5);
         restoredData().writeManifest(manifest);
         assertEquals(Optional.of(manifest), restoredData().readManifest());
-        assertFalse(restoredData().hasRenamed(SUFFIX));
+        restoredData().blockStart("another-operation", "A test.");
+        assertFalse(restoredData().isInstalling(SUFFIX));
+
+        restoredData().blockStart(SUFFIX, "A test.");
+        assertTrue(restoredData().isInstalling(SUFFIX));
 
         restoredData().install(SUFFIX);
-        assertTrue(restoredData().hasRenamed(SUFFIX));
+        assertTrue(restoredData().isInstalling(SUFFIX));
         assertEquals(List.of(), restoredData().findMovedAside(SUFFIX));
 
         restoredData().deleteStaged();
-        assertFalse(restoredData().hasRenamed(SUFFIX), "deleted data must not count as installed");
+        assertFalse(restoredData().isInstalling(SUFFIX), "deleted data must not count as installed");
     }
 
     @Test
@@ -123,56 +112,15 @@ class RestoredDataTest {
         assertEquals(Optional.of("production"), restoredData().clusterToken());
     }
 
-    /** An etcd that starts between the renames creates a new member directory. */
-    @Test
-    void install_memberDirectoryRecreated_movesItAsideToo() throws IOException {
-        write("data/member.removed-op-1-1/db", "old");
-        write("data/member/db", "recreated");
-        write("data/restored-by-etcd-agent/member/db", "new");
-
-        restoredData().install(SUFFIX);
-
-        assertEquals("new", read("data/member/db"));
-        assertEquals("old", read("data/member.removed-op-1-1/db"));
-        assertEquals("recreated", read("data/member.removed-op-1-2/db"));
-    }
-
-    @Test
-    void install_separateWalDirectory_replacesBoth() throws IOException {
-        settings.put("wal-dir", directory.resolve("wal").toString());
-        write("data/member/db", "old");
-        write("wal/0.wal", "old WAL");
-        write("data/restored-by-etcd-agent/member/db", "new");
-        write("wal.restored-by-etcd-agent/0.wal", "new WAL");
-
-        restoredData().install(SUFFIX);
-
-        assertEquals("new", read("data/member/db"));
-        assertEquals("new WAL", read("wal/0.wal"));
-        assertEquals("old WAL", read("wal.removed-op-1-1/0.wal"));
-    }
-
-    @Test
-    void install_crashBetweenRenames_completesInstallation() throws IOException {
-        settings.put("wal-dir", directory.resolve("wal").toString());
-        write("data/member/db", "new");
-        write("wal.restored-by-etcd-agent/0.wal", "new WAL");
-
-        restoredData().install(SUFFIX);
-
-        assertEquals("new", read("data/member/db"));
-        assertEquals("new WAL", read("wal/0.wal"));
-    }
-
     @Test
     void deleteStaged_keepsOldData() throws IOException {
         write("data/member/db", "old");
-        write("data/restored-by-etcd-agent/member/db", "new");
+        write("data/staged-by-etcd-agent/member/db", "new");
 
         restoredData().deleteStaged();
 
         assertEquals("old", read("data/member/db"));
-        assertFalse(Files.exists(directory.resolve("data/restored-by-etcd-agent")));
+        assertFalse(Files.exists(directory.resolve("data/staged-by-etcd-agent")));
     }
 
     @Test

@@ -1,0 +1,55 @@
+package io.etcdagent.daemon.discovery;
+
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+
+/** Interprets the standard error of an etcd process that the agent runs itself. */
+public final class EtcdOutput {
+
+    private static final int MAX_REASON_LENGTH = 400;
+
+    private static final Pattern JSON_FIELD =
+            Pattern.compile("\"(?!level|ts|caller|logger|stacktrace)[\\w-]+\":\"((?:[^\"\\\\]++|\\\\.)*+)\"");
+    private static final Pattern LOG_PREFIX = Pattern.compile("^[\\d-]+ [\\d:.]+ [A-Z] \\| \\S+ ");
+
+    /** Matches the whole line in both of etcd's log formats, so that a key name in another message cannot match. */
+    private static final Pattern READY = Pattern.compile("[\\d-]+ [\\d:.]+ I \\| embed: ready to serve client requests"
+            + "|\\{(?:\"\\w+\":\"[^\"]*\",)*\"msg\":\"ready to serve client requests\"}");
+
+    private EtcdOutput() {}
+
+    /**
+     * Returns whether etcd logs with this line that it has published its attributes through Raft, and has therefore
+     * applied all earlier entries (embed/serve.go).
+     */
+    public static boolean isReadyMessage(String line) {
+        return READY.matcher(line).matches();
+    }
+
+    /** Returns why etcd exited. The reason is the last line, unless the usage text or a stack trace follows it. */
+    public static Optional<String> findExitReason(List<String> output) {
+        List<String> lines = output.stream().filter(line -> !line.isBlank()).toList();
+        int usage = lines.indexOf("Usage:");
+        return lines.stream()
+                .filter(line -> line.startsWith("panic: "))
+                .findFirst()
+                .or(() -> (usage > 0 ? lines.subList(0, usage) : lines).stream().reduce((first, second) -> second))
+                .map(EtcdOutput::stripLogFormat)
+                .map(reason -> reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH))
+                        .replaceAll("\\p{C}", "?"));
+    }
+
+    private static String stripLogFormat(String line) {
+        String fields = JSON_FIELD
+                .matcher(line)
+                .results()
+                .map(field -> field.group(1).replace("\\\"", "\""))
+                .collect(Collectors.joining(": "));
+        // etcd logs every startup failure as "discovery failed".
+        return fields.isEmpty()
+                ? LOG_PREFIX.matcher(line).replaceFirst("")
+                : fields.replaceFirst("^discovery failed: ", "");
+    }
+}

@@ -1,0 +1,270 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.discovery.EtcdOutput;
+import io.etcdagent.daemon.discovery.EtcdSettings;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.NextStart;
+import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
+import io.etcdagent.daemon.preflight.HostPreflight.NextStartReader;
+import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.unit.UnitException;
+import java.io.ByteArrayOutputStream;
+import java.io.File;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Runs a short-lived etcd that joins the cluster as the new local member and writes its data to the staging directory.
+ * etcd ignores all {@code initial-*} settings once it has a WAL (embed/etcd.go), so the unit can then start on that data
+ * with its settings unchanged, however it receives them.
+ *
+ * <p>The process is a child of the agent, and systemd kills it with the agent. It gets only the settings that it needs
+ * to replicate from its peers. It serves no clients: its only client listener is a socket in the staging directory.
+ */
+public final class StagingEtcd {
+
+    private static final Duration KILL_TIMEOUT = Duration.ofSeconds(10);
+    private static final int MAX_LOG_LINES = 200;
+    private static final int MAX_LINE_BYTES = 4096;
+
+    /** Passed as variables, because etcd ignores the variables that its version does not know. */
+    private static final List<String> COPIED_SETTINGS = List.of(
+            "name",
+            "listen-peer-urls",
+            "initial-advertise-peer-urls",
+            "heartbeat-interval",
+            "election-timeout",
+            "max-learners",
+            "experimental-max-learners",
+            "cipher-suites",
+            "tls-min-version",
+            "tls-max-version",
+            "peer-cert-allowed-cn",
+            "peer-cert-allowed-hostname",
+            "unsupported-arch");
+
+    private static final List<String> COPIED_SWITCHES = List.of(
+            "peer-client-cert-auth",
+            "peer-auto-tls",
+            "peer-skip-client-san-verification",
+            "experimental-peer-skip-client-san-verification");
+
+    private static final List<String> PEER_FILES = List.of(
+            "peer-cert-file",
+            "peer-key-file",
+            "peer-client-cert-file",
+            "peer-client-key-file",
+            "peer-trusted-ca-file",
+            "peer-crl-file");
+
+    /** The flags for the settings that have another name in a config file. */
+    private static final Map<String, String> CONFIG_FILE_FLAGS =
+            Map.of("peer-allowed-cn", "peer-cert-allowed-cn", "peer-allowed-hostname", "peer-cert-allowed-hostname");
+
+    private final NextStartReader reader;
+    private final Optional<LocalMember> member;
+
+    /**
+     * Creates an instance without performing any I/O.
+     *
+     * @param member the settings that the agent works with, or empty if they are unavailable
+     */
+    public StagingEtcd(NextStartReader reader, Optional<LocalMember> member) {
+        this.reader = reader;
+        this.member = member;
+    }
+
+    /** Checks whether the agent can run the unit's etcd with the unit's peer settings. Changes nothing. */
+    JoinSupport check() {
+        try {
+            return check(reader.read());
+        } catch (UnitException e) {
+            return new JoinSupport.Unknown(String.valueOf(e.getMessage()));
+        }
+    }
+
+    private JoinSupport check(NextStart nextStart) {
+        if (!nextStart.command().isEtcd()) {
+            return new JoinSupport.Unsupported(nextStart.unit() + " runs etcd through "
+                    + nextStart.command().program());
+        }
+        if (!nextStart.isComplete()) {
+            List<ConfigProblem> problems =
+                    nextStart.errors().isEmpty() ? nextStart.unreadableFiles() : nextStart.errors();
+            return new JoinSupport.Unknown(problems.get(0).message());
+        }
+        if (!Files.isExecutable(nextStart.program())) {
+            return new JoinSupport.Unsupported(nextStart.program() + " is missing or not executable");
+        }
+        for (String name : PEER_FILES) {
+            Optional<Path> file = nextStart.settings().path(name).map(SourcedValue::value);
+            if (file.isPresent() && !Files.isReadable(file.get())) {
+                return new JoinSupport.Unsupported(file.get() + " is not readable from the agent's sandbox");
+            }
+        }
+        return member.isPresent() && identity(member.get().settings()).equals(identity(nextStart.settings()))
+                ? new JoinSupport.Supported(nextStart.program())
+                : new JoinSupport.SettingsChanged();
+    }
+
+    /** Returns the settings that determine which member the data is for, and where the unit will look for it. */
+    private static List<Object> identity(EtcdSettings settings) {
+        return List.of(
+                settings.name().value(),
+                settings.urls("initial-advertise-peer-urls").value(),
+                settings.dataDirectory().value(),
+                settings.walDirectory().value());
+    }
+
+    /**
+     * Starts etcd on the staging directory, which must exist. The caller must close the result.
+     *
+     * @param initialCluster all members as {@code name=url,…}, including the local one
+     * @throws IOException if {@link #check} would fail or the process cannot be started
+     */
+    Instance start(DataDirectory staging, String initialCluster) throws IOException {
+        NextStart nextStart;
+        try {
+            nextStart = reader.read();
+        } catch (UnitException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+        if (!(check(nextStart) instanceof JoinSupport.Supported supported)) {
+            throw new IOException(
+                    "the unit or its settings have changed since the operation began (see etcd-agent --check-config)");
+        }
+        Path logFile = staging.path().resolve("etcd.log");
+        ProcessBuilder builder = new ProcessBuilder(supported.program().toString(), "--data-dir=" + staging.path())
+                .directory(staging.path().toFile())
+                .redirectInput(new File("/dev/null"))
+                .redirectErrorStream(true)
+                .redirectOutput(logFile.toFile());
+        builder.environment().clear();
+        settings(nextStart.settings(), staging, initialCluster)
+                .forEach((flag, value) -> builder.environment().put(EtcdSettings.variable(flag), value));
+        Files.write(logFile, new byte[0]);
+        InputStream output = Files.newInputStream(logFile);
+        try {
+            return new Instance(builder.start(), output);
+        } catch (IOException e) {
+            output.close();
+            throw e;
+        }
+    }
+
+    /** Returns the settings of the staging etcd by flag name, except for its data directory. */
+    static Map<String, String> settings(EtcdSettings unit, DataDirectory staging, String initialCluster) {
+        Map<String, String> settings = new TreeMap<>();
+        COPIED_SETTINGS.stream()
+                .filter(unit::isSet)
+                .forEach(name -> settings.put(name, unit.get(name).orElseThrow().value()));
+        CONFIG_FILE_FLAGS.forEach(
+                (key, flag) -> unit.get(key).ifPresent(setting -> settings.put(flag, setting.value())));
+        COPIED_SWITCHES.stream().filter(unit::isEnabled).forEach(name -> settings.put(name, "true"));
+        PEER_FILES.forEach(name -> unit.path(name)
+                .ifPresent(file -> settings.put(name, file.value().toString())));
+        settings.put("wal-dir", staging.walPath().toString());
+        settings.put("initial-cluster", initialCluster);
+        settings.put("initial-cluster-state", "existing");
+        // etcd requires a client listener. This URL names a socket in its working directory.
+        settings.put("listen-client-urls", "unix://client:0");
+        settings.put(
+                "advertise-client-urls",
+                unit.get("advertise-client-urls").orElseThrow().value());
+        // Disables the quota. A member that exceeds its own quota raises an alarm for the whole cluster.
+        settings.put("quota-backend-bytes", "-1");
+        return settings;
+    }
+
+    /** A started staging etcd. Not thread-safe. */
+    static final class Instance implements AutoCloseable {
+
+        private final Process process;
+        private final InputStream output;
+        private final ByteArrayOutputStream currentLine = new ByteArrayOutputStream();
+        private final Deque<String> lastLines = new ArrayDeque<>();
+        private boolean ready;
+
+        private Instance(Process process, InputStream output) {
+            this.process = process;
+            this.output = output;
+        }
+
+        boolean isRunning() {
+            return process.isAlive();
+        }
+
+        /** Returns whether etcd has received the cluster's data up to its own first log entry. */
+        boolean isReady() throws IOException {
+            readOutput();
+            return ready;
+        }
+
+        /** Returns the reason for an exit, or else the last message that etcd has logged. */
+        String lastMessage() throws IOException {
+            readOutput();
+            return EtcdOutput.findExitReason(List.copyOf(lastLines)).orElse("no output");
+        }
+
+        private void readOutput() throws IOException {
+            byte[] buffer = new byte[MAX_LINE_BYTES];
+            // Output that arrives meanwhile is left for the next call, so that continuous output cannot block this one.
+            for (int remaining = output.available(); remaining > 0; ) {
+                int count = output.read(buffer);
+                remaining = count < 0 ? 0 : remaining - count;
+                for (int i = 0; i < count; i++) {
+                    if (buffer[i] == '\n') {
+                        endLine();
+                    } else if (currentLine.size() < MAX_LINE_BYTES) {
+                        currentLine.write(buffer[i]);
+                    }
+                }
+            }
+        }
+
+        private void endLine() {
+            String line = currentLine.toString(StandardCharsets.UTF_8);
+            currentLine.reset();
+            ready |= EtcdOutput.isReadyMessage(line);
+            lastLines.addLast(line);
+            if (lastLines.size() > MAX_LOG_LINES) {
+                lastLines.removeFirst();
+            }
+        }
+
+        /** Asks etcd to shut down, without waiting. */
+        void requestStop() {
+            process.destroy();
+        }
+
+        /**
+         * Kills etcd if it is still running. Its data survives that as it would survive a crash.
+         *
+         * @throws IOException if the process does not exit, in which case its data must not be moved
+         */
+        @Override
+        public void close() throws IOException {
+            try (output) {
+                if (!process.destroyForcibly().waitFor(KILL_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
+                    throw new IOException("the staging etcd (PID " + process.pid() + ") did not exit");
+                }
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw new IOException("interrupted while stopping the staging etcd", e);
+            }
+        }
+    }
+}

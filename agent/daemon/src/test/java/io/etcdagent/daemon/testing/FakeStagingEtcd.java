@@ -1,0 +1,18 @@
+package io.etcdagent.daemon.testing;
+
+import io.etcdagent.daemon.operation.replace.StagingEtcd;
+import io.etcdagent.daemon.unit.UnitException;
+import java.util.Optional;
+
+/** Provides the {@link StagingEtcd} for tests that never create a member. */
+public final class FakeStagingEtcd {
+
+    /** Fails its check and cannot be started. */
+    public static final StagingEtcd UNAVAILABLE = new StagingEtcd(
+            () -> {
+                throw new UnitException("this test has no unit");
+            },
+            Optional.empty());
+
+    private FakeStagingEtcd() {}
+}
