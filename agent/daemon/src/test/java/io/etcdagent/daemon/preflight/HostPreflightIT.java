@@ -26,6 +26,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
