@@ -67,12 +67,15 @@ final class DiagnosisIT {
     private void runScenario(FailureScenario scenario) throws Exception {
         FaultyCluster fixture = acquireCluster(scenario);
         ExpectedOutcome outcome = scenario.outcome();
+        // After a failure, the member may have rejoined, and restoring its backup would roll it back.
+        boolean reusable = false;
         try {
             scenario.fault().inject(fixture);
             awaitOutcome(fixture.faultyMember(), outcome);
             assertDiagnosis(outcome.cause().orElseThrow(), outcome, fixture.diagnose());
+            reusable = !scenario.destructive() && tryReset(fixture);
         } finally {
-            if (scenario.destructive() || !tryReset(fixture)) {
+            if (!reusable) {
                 cluster = null;
                 fixture.close();
             }

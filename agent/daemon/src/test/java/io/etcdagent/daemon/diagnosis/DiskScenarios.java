@@ -5,6 +5,7 @@ import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.daemon.diagnosis.FaultyCluster.ClusterKind;
+import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
@@ -110,20 +111,31 @@ final class DiskScenarios {
                         .asDestructive());
     }
 
-    private static void rollBack(FaultyCluster cluster) {
+    private static void rollBack(FaultyCluster cluster) throws EtcdException {
         FaultyMember member = cluster.faultyMember();
         Path original = member.copyData();
-        member.start();
-        member.awaitHealthy();
-        cluster.write(WRITE_COUNT);
-        cluster.awaitCaughtUp();
-        member.stop();
+        acknowledgeWrites(cluster);
         member.backUpData();
         member.replaceData(original);
         member.start();
     }
 
-    private static void wipeAsExisting(FaultyCluster cluster) {
+    /**
+     * Runs the member until it has acknowledged writes to the current leader. etcd panics on lost entries only if the
+     * leader remembers that the member had them. A leader that was elected while the member was down resends them.
+     */
+    private static void acknowledgeWrites(FaultyCluster cluster) throws EtcdException {
+        FaultyMember member = cluster.faultyMember();
+        member.start();
+        member.awaitHealthy();
+        cluster.ensureFollower();
+        cluster.write(WRITE_COUNT);
+        cluster.awaitCaughtUp();
+        member.stop();
+    }
+
+    private static void wipeAsExisting(FaultyCluster cluster) throws EtcdException {
+        acknowledgeWrites(cluster);
         cluster.faultyMember().set("initial-cluster-state", "existing");
         wipe(cluster);
     }

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.datadir.wal.LockTable;
@@ -73,7 +74,7 @@ final class FaultyCluster implements AutoCloseable {
 
     static FaultyCluster start(ClusterKind kind) {
         LocalCluster cluster = switch (kind) {
-            case PLAIN -> LocalCluster.plain(CLUSTER_SIZE);
+            case PLAIN -> LocalCluster.withLongElectionTimeout(CLUSTER_SIZE);
             case TLS -> LocalCluster.tls(CLUSTER_SIZE);
             case SNAPSHOTS ->
                 LocalCluster.plain(
@@ -150,6 +151,14 @@ final class FaultyCluster implements AutoCloseable {
                 TIMEOUT,
                 () -> connections.to(faultyMember.member()).status(TIMEOUT).raftIndex()
                         >= connections.to(healthyMember).status(TIMEOUT).raftIndex());
+    }
+
+    /** Transfers the leadership if the running faulty member is the leader, so that stopping it keeps the term. */
+    void ensureFollower() throws EtcdException {
+        if (faultyMember.member().isLeader()) {
+            MemberId target = connections.to(healthyMember).status(TIMEOUT).memberId();
+            connections.to(faultyMember.member()).moveLeader(target, TIMEOUT);
+        }
     }
 
     void write(String key, String value) {
