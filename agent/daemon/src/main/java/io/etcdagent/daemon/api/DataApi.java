@@ -64,9 +64,7 @@ public final class DataApi implements AgentApi.Data {
      */
     private static ApiException toApiException(EtcdException e, boolean linearizable) {
         Notice notice = Notice.of("Cannot read from etcd: " + e.getMessage() + ".");
-        // etcd returns this error from a member that is partitioned from the quorum.
-        boolean noLeader = e.getMessage().contains("etcdserver: no leader");
-        return switch (noLeader ? EtcdException.Kind.UNREACHABLE : e.kind()) {
+        return switch (e.kind()) {
             case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.toException(notice, e);
             case COMPACTED -> {
                 String retry = e.oldestRevision().isPresent()
@@ -77,7 +75,7 @@ public final class DataApi implements AgentApi.Data {
                         notice.withDetail("Any output so far is incomplete.").withDetail(retry), e);
             }
             case NOT_FOUND -> ProblemType.NOT_FOUND.toException(Notice.of(e.getMessage()), e);
-            case UNREACHABLE, TIMEOUT -> {
+            case UNREACHABLE, TIMEOUT, NO_LEADER -> {
                 if (linearizable) {
                     notice = notice.withDetail(
                             "Without a quorum, use --consistency=s to read possibly stale data from one member.");

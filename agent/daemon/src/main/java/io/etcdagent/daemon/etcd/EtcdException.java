@@ -24,6 +24,8 @@ public final class EtcdException extends Exception {
         COMPACTED,
         /** The NOSPACE alarm is active: etcd rejects puts and lease grants until it is disarmed. */
         NO_SPACE,
+        /** The member has no leader, for example because it is partitioned. The call was definitely not applied. */
+        NO_LEADER,
         /** etcd returned any other error. The call was definitely not applied. */
         REFUSED
     }

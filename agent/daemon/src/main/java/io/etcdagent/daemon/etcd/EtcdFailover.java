@@ -118,7 +118,7 @@ public class EtcdFailover {
     private static boolean isClusterWide(EtcdException error) {
         return switch (error.kind()) {
             case PERMISSION_DENIED, NOT_FOUND, COMPACTED, NO_SPACE -> true;
-            case UNREACHABLE, TIMEOUT -> false;
+            case UNREACHABLE, TIMEOUT, NO_LEADER -> false;
             case REFUSED -> CLUSTER_WIDE_ERRORS.stream().anyMatch(error.getMessage()::contains);
         };
     }

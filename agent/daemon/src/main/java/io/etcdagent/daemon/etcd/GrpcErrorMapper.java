@@ -25,14 +25,15 @@ import org.jspecify.annotations.Nullable;
 /**
  * Translates gRPC errors into {@link EtcdException}s with messages of the form "cause (endpoint)".
  *
- * <p>{@link Kind#REFUSED} guarantees that the call was not applied, so it is reserved for errors returned by etcd
- * itself, which start with {@code etcdserver:}. Any other error leaves the outcome unknown.
+ * <p>{@link Kind#REFUSED} and {@link Kind#NO_LEADER} guarantee that the call was not applied, so they are reserved for
+ * errors returned by etcd itself, which start with {@code etcdserver:}. Any other error
+ * leaves the outcome unknown.
  */
 record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
     private static final String ETCD_ERROR_PREFIX = "etcdserver: ";
 
-    /** The error message with which etcd 3.4 denies a stream. Unlike other etcd errors, it has no prefix. */
+    private static final String NO_LEADER = "etcdserver: no leader";    /** The error message with which etcd 3.4 denies a stream. Unlike other etcd errors, it has no prefix. */
     private static final String ETCD_34_STREAM_DENIED = "auth: permission denied";
 
     /** The message of Go's {@code context.DeadlineExceeded}. */
@@ -76,7 +77,7 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
             }
             case UNREACHABLE -> exception(kind, isEtcdError ? errorText : describeTransportError(status), failure);
             case PERMISSION_DENIED -> permissionDenied(refusal, credentials.remedy(permission, errorText), failure);
-            case NOT_FOUND, COMPACTED, NO_SPACE, REFUSED -> exception(kind, refusal, failure);
+            case NOT_FOUND, COMPACTED, NO_SPACE, NO_LEADER, REFUSED -> exception(kind, refusal, failure);
         };
     }
 
@@ -84,6 +85,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
     EtcdException mapWatchCanceled(String action, RequiredPermission permission, long compactRevision, String reason) {
         String cause = compactRevision > 0 ? "compacted up to revision " + compactRevision : reason;
         String detail = action + " was canceled by etcd" + (cause.isEmpty() ? "" : ": " + cause);
+        if (cause.contains(NO_LEADER)) {
+            return exception(Kind.NO_LEADER, detail, null);
+        }
         boolean denied = Stream.of("permission denied", "user name is empty", "invalid auth token", "auth store is old")
                 .anyMatch(reason::contains);
         return denied
@@ -119,6 +123,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         }
         if (errorText.contains("database space exceeded")) {
             return Kind.NO_SPACE;
+        }
+        if (errorText.startsWith(NO_LEADER)) {
+            return Kind.NO_LEADER;
         }
         return switch (code) {
             case PERMISSION_DENIED, UNAUTHENTICATED -> Kind.PERMISSION_DENIED;

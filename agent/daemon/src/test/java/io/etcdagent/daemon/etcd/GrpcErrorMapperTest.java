@@ -37,7 +37,7 @@ class GrpcErrorMapperTest {
         "UNAVAILABLE, 'etcdserver: request timed out, possibly due to previous leader failure', TIMEOUT",
         "UNAVAILABLE, etcdserver: server stopped, UNREACHABLE",
         "UNAVAILABLE, etcdserver: leader changed, UNREACHABLE",
-        "UNAVAILABLE, etcdserver: no leader, REFUSED",
+        "UNAVAILABLE, etcdserver: no leader, NO_LEADER",
         "UNAVAILABLE, etcdserver: unhealthy cluster, REFUSED",
         "UNAVAILABLE, etcdserver: rpc not supported for learner, REFUSED",
         "FAILED_PRECONDITION, etcdserver: re-configuration failed due to not enough started members, REFUSED",

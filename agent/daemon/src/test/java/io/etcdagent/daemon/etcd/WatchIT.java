@@ -113,7 +113,7 @@ class WatchIT {
         listener.awaitStart();
         cluster.followers().forEach(EtcdProcess::kill);
         EtcdException error = listener.awaitError(Duration.ofSeconds(20));
-        assertTrue(error.getMessage().contains("no leader"), error.getMessage());
+        assertEquals(Kind.NO_LEADER, error.kind(), error.getMessage());
     }
 
     /** gRPC sends the first keepalive ping after ten seconds. */

@@ -507,7 +507,7 @@ final class SimulatedEtcd {
 
     void addWatch(SimulatedWatch watch, Node member) throws RejectedException {
         if (member.leader.isNone()) {
-            throw new RejectedException(Kind.REFUSED, "no leader");
+            throw new RejectedException(Kind.NO_LEADER, "no leader");
         }
         watches.put(watch, member);
     }
