@@ -229,11 +229,9 @@ public final class AgentMetrics {
         }
         for (CertificateFile file : measurements.certificates()) {
             String path = file.file().toString();
-            file.first()
-                    .ifPresent(certificate -> page.put(
-                            "etcd_agent_certificate_expiry_timestamp_seconds",
-                            certificate.notAfter().getEpochSecond(),
-                            path));
+            file.expiry()
+                    .ifPresent(expiry ->
+                            page.put("etcd_agent_certificate_expiry_timestamp_seconds", expiry.getEpochSecond(), path));
         }
     }
 

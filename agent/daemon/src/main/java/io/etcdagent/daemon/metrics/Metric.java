@@ -123,7 +123,7 @@ public record Metric(String type, String name, List<String> labels, String help)
             counter etcd_agent_etcd_slow_applies_total
                 Slow apply requests on the local etcd since it started.
             gauge etcd_agent_certificate_expiry_timestamp_seconds{path}
-                Expiry time of the first certificate in each file that etcd or the agent uses or trusts.
+                Expiry time of each certificate file in use: that of the leaf, or of the CA that expires last.
             gauge etcd_agent_disk_free_bytes{path}
                 Space available to the etcd user on the file system that holds etcd's data or WAL.
             gauge etcd_agent_disk_size_bytes{path}

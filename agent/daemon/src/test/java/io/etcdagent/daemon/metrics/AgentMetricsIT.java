@@ -162,6 +162,28 @@ class AgentMetricsIT {
     }
 
     @Test
+    void writeMeasurements_severalCertificates_reportsLeafOrLongestValidCa() {
+        List<CertificateFile> files = List.of(
+                new CertificateFile(
+                        Path.of("/pki/ca.pem"),
+                        List.of(certificate(true, 100), certificate(true, 300), certificate(true, 200)),
+                        Optional.empty()),
+                new CertificateFile(
+                        Path.of("/pki/chain.pem"),
+                        List.of(certificate(false, 100), certificate(true, 300)),
+                        Optional.empty()));
+        AgentMetrics.writeMeasurements(
+                page,
+                new NodeMeasurements(
+                        List.of(), Optional.empty(), OptionalLong.empty(), List.of(), files, Optional.empty(), 0));
+        Exposition exposition = parsePage();
+
+        String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
+        assertEquals(300, exposition.value(expiry, "path", "/pki/ca.pem"));
+        assertEquals(100, exposition.value(expiry, "path", "/pki/chain.pem"));
+    }
+
+    @Test
     void unsignedToDouble_negativeLong_returnsPositiveValue() {
         assertEquals(0x1p63, AgentMetrics.unsignedToDouble(Long.MIN_VALUE));
         assertEquals(7, AgentMetrics.unsignedToDouble(7));
@@ -222,9 +244,13 @@ class AgentMetricsIT {
                 proposalsFailed);
     }
 
+    private static CertificateInfo certificate(boolean trustAnchor, long expirySeconds) {
+        return new CertificateInfo(
+                "CN=test", trustAnchor, Instant.EPOCH, Instant.ofEpochSecond(expirySeconds), List.of(), true, true);
+    }
+
     private static NodeMeasurements measurements(List<EtcdMetrics> etcdMetrics, long quota) {
-        CertificateInfo certificate = new CertificateInfo(
-                "CN=client", false, Instant.EPOCH, Instant.ofEpochSecond(1_800_000_000), List.of(), true, true);
+        CertificateInfo certificate = certificate(false, 1_800_000_000);
         return new NodeMeasurements(
                 etcdMetrics,
                 Optional.empty(),
