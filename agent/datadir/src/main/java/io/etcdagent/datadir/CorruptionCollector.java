@@ -1,33 +1,34 @@
 package io.etcdagent.datadir;
 
-import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.function.Consumer;
 
-/** Counts corruptions and retains the first few. A severely truncated file can have thousands. */
+/** Counts distinct corruptions and reports the first few. A severely truncated file can have thousands. */
 public final class CorruptionCollector implements Consumer<Corruption> {
+
+    /** Limits memory use to about 2 MiB, because the agent checks backups with a small heap. */
+    static final int MAX_COUNT = 10_000;
 
     private static final int MAX_RETAINED = 20;
 
-    private final List<Corruption> retained = new ArrayList<>();
-    private long count;
+    /** A set, because the same corrupt page may be read several times. */
+    private final Set<Corruption> corruptions = new LinkedHashSet<>();
 
     @Override
     public void accept(Corruption corruption) {
-        // The same corrupt page may be read for several buckets.
-        if (!retained.contains(corruption)) {
-            count++;
-            if (retained.size() < MAX_RETAINED) {
-                retained.add(corruption);
-            }
+        if (corruptions.size() < MAX_COUNT) {
+            corruptions.add(corruption);
         }
     }
 
     public List<Corruption> retained() {
-        return List.copyOf(retained);
+        return corruptions.stream().limit(MAX_RETAINED).toList();
     }
 
+    /** Returns the number of distinct corruptions, up to 10,000. */
     public long count() {
-        return count;
+        return corruptions.size();
     }
 }

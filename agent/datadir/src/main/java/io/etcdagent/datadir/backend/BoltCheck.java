@@ -30,7 +30,7 @@ public final class BoltCheck {
      *
      * @param usedPages the number of pages in all trees, plus the two meta pages
      * @param checksumValid whether the snapshot checksum matches; empty if the file is not a snapshot
-     * @param corruptionCount the total number of corruptions
+     * @param corruptionCount the number of corruptions, up to 10,000
      * @param corruptions the first few corruptions
      */
     @Json
