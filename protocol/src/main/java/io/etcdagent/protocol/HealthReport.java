@@ -153,7 +153,13 @@ public record HealthReport(
             @Nullable String invocationId,
             @Nullable String since,
             long mainPid,
-            String result) {}
+            String result) {
+
+        /** Returns whether the unit is known not to be active. */
+        public boolean isDown() {
+            return !activeState.equals("active") && !activeState.equals("unknown");
+        }
+    }
 
     /** A start or stop of the local etcd that the agent did not cause. */
     @Json

@@ -75,7 +75,8 @@ final class HealthCommands {
             List<String> lines = formatVerdicts(report.cluster(), report.node(), report.disruption());
             lines.addAll(formatMaintenance(report.disruption(), report.rollout()));
             lines.add("");
-            lines.addAll(formatMembers(report.members(), report.cluster().reasons()));
+            // The cluster's reasons already include the errors of the members.
+            lines.addAll(formatMembers(report.members()));
             FailureTolerance tolerance = report.cluster().failureTolerance();
             if (tolerance != null) {
                 lines.add(tolerance.describe());
@@ -104,7 +105,13 @@ final class HealthCommands {
         }
 
         private static List<String> format(MembersView view) {
-            List<String> lines = new ArrayList<>(formatMembers(view.members(), List.of()));
+            List<String> lines = new ArrayList<>(formatMembers(view.members()));
+            for (MemberHealth member : view.members()) {
+                String error = member.error();
+                if (error != null) {
+                    lines.add(color(member.verdict()).apply(error));
+                }
+            }
             if (view.stale()) {
                 lines.add(Color.YELLOW.apply("Warning: ") + "This list is "
                         + formatDuration(Duration.ofMillis(view.ageMillis()))
@@ -234,11 +241,10 @@ final class HealthCommands {
                 "Member " + formatMember(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
         List<String> lines = formatVerdict(subject, node.verdict(), node.reasons(), printedReasons);
         UnitView unit = node.unit();
-        String unitState = unit.name() + " is " + unit.activeState();
-        if (node.reasons().stream().noneMatch(reason -> reason.startsWith(unitState))) {
+        if (!unit.isDown()) {
             lines.add(formatUnit(unit));
         } else if (unit.since() != null) {
-            // A reason already gives the state.
+            // The node's reasons already give the state of a unit that is down.
             lines.add("Unit " + unit.name() + " last changed state at " + unit.since() + formatPid(unit));
         }
         ExternalChange externalChange = node.externalChange();
@@ -312,8 +318,7 @@ final class HealthCommands {
         return lines;
     }
 
-    /** Formats the member table, followed by the member errors that are not already in {@code printedReasons}. */
-    private static List<String> formatMembers(List<MemberHealth> members, List<String> printedReasons) {
+    private static List<String> formatMembers(List<MemberHealth> members) {
         if (members.isEmpty()) {
             return List.of("No member list is available.");
         }
@@ -333,14 +338,7 @@ final class HealthCommands {
                     member.dbSizeInUse() == 0 ? "-" : FileSize.format(member.dbSizeInUse()),
                     endpoint == null ? "-" : endpoint);
         }
-        List<String> lines = new ArrayList<>(table.lines());
-        for (MemberHealth member : members) {
-            String error = member.error();
-            if (error != null && printedReasons.stream().noneMatch(reason -> reason.contains(error))) {
-                lines.add(color(member.verdict()).apply(error));
-            }
-        }
-        return lines;
+        return table.lines();
     }
 
     private static String orDash(String text) {

@@ -89,7 +89,7 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void health_unhealthyAndUnstartedMembers_areListed() throws IOException {
-        ClusterHealth cluster = new ClusterHealth("cdf8", Verdict.DEGRADED, List.of("2 members are not healthy"), null);
+        ClusterHealth cluster = new ClusterHealth("cdf8", Verdict.DEGRADED, List.of("etcd-2 (2f) is slow"), null);
         startAgent(json(
                 new HealthReport(cluster, List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), HEALTHY_NODE, null, null)));
 
@@ -97,8 +97,14 @@ final class InspectCommandsTest extends CtlFixture {
                 ID  NAME    VERDICT    ROLE     VERSION  RAFT INDEX  APPLIED  DB SIZE   IN USE    ENDPOINT
                 2f  etcd-2  unhealthy  voter    3.4.23   12345       12001    24.4 MiB  16.0 KiB  https://10.0.0.2:2379
                 4f  -       unstarted  learner  -        -           -        -         -         -
-                etcd-2 (2f) is slow
                 """, ctl("health")));
+        assertEquals(
+                1,
+                ctl("health")
+                        .out()
+                        .lines()
+                        .filter(line -> line.contains("is slow"))
+                        .count());
         assertEquals(new CtlResult(5, """
                 member 2f is unhealthy: got unhealthy result from https://10.0.0.2:2379
                 member 4f is unreachable: no available published client urls
@@ -109,12 +115,11 @@ final class InspectCommandsTest extends CtlFixture {
     @Test
     void health_nodeWorseThanCluster_reportsNodeFirstAndExitsDegraded() throws IOException {
         UnitView unit = new UnitView("etcd.service", "systemd", "failed", "failed", null, null, 0, "exit-code");
-        NodeHealth node = node(Verdict.UNAVAILABLE, List.of("etcd exited with status 1"), unit, true);
+        NodeHealth node = node(Verdict.UNAVAILABLE, List.of("etcd.service is failed (Result: exit-code)"), unit, true);
         startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)));
 
         assertEquals(new CtlResult(5, """
-                Member etcd-1 (1f) on host1 is unavailable: etcd exited with status 1
-                Unit etcd.service is failed (Result: exit-code)
+                Member etcd-1 (1f) on host1 is unavailable: etcd.service is failed (Result: exit-code)
                 Cluster cdf8 is healthy
 
                 No member list is available.
@@ -166,7 +171,7 @@ final class InspectCommandsTest extends CtlFixture {
     void members_staleList_printsItsAge() throws IOException {
         startAgent(json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER), true, 65_000)));
 
-        assertEquals(0, assertOutContains("This list is 1m05s old", ctl("members")));
+        assertEquals(0, assertOutContains("etcd-2 (2f) is slow\nWarning: This list is 1m05s old", ctl("members")));
     }
 
     @Test
