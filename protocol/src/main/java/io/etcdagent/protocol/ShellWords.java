@@ -1,5 +1,6 @@
 package io.etcdagent.protocol;
 
+import java.nio.file.Path;
 import java.util.regex.Pattern;
 
 /** Quotes arguments of the commands that are printed for operators to copy. */
@@ -12,5 +13,10 @@ public final class ShellWords {
     /** Quotes an argument for a POSIX shell if necessary. */
     public static String quote(String argument) {
         return SAFE.matcher(argument).matches() ? argument : "'" + argument.replace("'", "'\\''") + "'";
+    }
+
+    /** Quotes a path for a POSIX shell if necessary. */
+    public static String quote(Path path) {
+        return quote(path.toString());
     }
 }

@@ -16,6 +16,7 @@ import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.ShellWords;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -162,7 +163,8 @@ public record HealthChecks(
                 FileSize.format(disk.free()) + " of " + FileSize.format(disk.total()) + " is free on "
                         + disk.directory() + " (" + formatPercent(disk.freePercent()) + ", threshold "
                         + formatPercent(threshold(Check.DISK_FREE)) + ").",
-                "Check the disk usage with 'df -h " + disk.directory() + "; du -xh --max-depth=2 " + disk.directory()
+                "Check the disk usage with 'df -h " + ShellWords.quote(disk.directory()) + "; du -xh --max-depth=2 "
+                        + ShellWords.quote(disk.directory())
                         + " | sort -h'. Enlarge the file system or delete unrelated files. Never delete anything in member/");
     }
 
@@ -188,7 +190,8 @@ public record HealthChecks(
         // Inspect the file rather than the live keys, because old revisions often take up most of the space.
         String tablesCommand = node.disks().stream()
                 .findFirst()
-                .map(disk -> "etcd-agentctl db tables --file " + MemberFiles.databaseFile(disk.directory()))
+                .map(disk -> "etcd-agentctl db tables --file "
+                        + ShellWords.quote(MemberFiles.databaseFile(disk.directory())))
                 .orElse("etcd-agentctl tables");
         return evaluate(
                 Check.QUOTA_USAGE,

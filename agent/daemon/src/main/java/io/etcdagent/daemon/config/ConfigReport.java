@@ -14,6 +14,7 @@ import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.ReadAccess;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import io.etcdagent.systemd.UnitName;
 import java.io.PrintStream;
@@ -130,7 +131,8 @@ public record ConfigReport(
             problems.add(ConfigProblem.warning(
                     "The TLS listener's private key " + key
                             + " is world-readable, so any local user can impersonate this agent",
-                    "Replace the key if it may have been exposed. To restrict access, run: chmod o= " + key));
+                    "Replace the key if it may have been exposed. To restrict access, run: chmod o= "
+                            + ShellWords.quote(key)));
         }
         problems.addAll(ConfigWarnings.checkAuthorities(
                 CertificateFile.read(listener.files().clientCa()), now));

@@ -9,6 +9,7 @@ import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.AccessDeniedException;
@@ -71,7 +72,8 @@ public final class DiskReader {
             } catch (NoSuchFileException ignored) {
                 // The directory listing below shows what is missing.
             } catch (AccessDeniedException e) {
-                walError = Optional.of("permission denied on " + e.getFile() + ". Run: ls -ln " + e.getFile());
+                walError = Optional.of("permission denied on " + e.getFile() + ". Run: ls -ln "
+                        + ShellWords.quote(String.valueOf(e.getFile())));
             } catch (IOException | UncheckedIOException e) {
                 walError = Optional.of(String.valueOf(e.getMessage()));
             }
@@ -168,7 +170,8 @@ public final class DiskReader {
         }
         Path latestSegment = memberFiles.wal().resolve(segments.get(segments.size() - 1));
         if (!locks.isUnlocked(latestSegment)) {
-            throw new IOException("another process may be using it. To find the process: fuser -v " + latestSegment);
+            throw new IOException("another process may be using it. To find the process: fuser -v "
+                    + ShellWords.quote(latestSegment));
         }
         // Failures are not cached, because their cause may disappear without any change to the files.
         cachedFingerprints = files;

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -156,13 +157,13 @@ record Evidence(
                 .orElse("the local member");
     }
 
-    /** Replaces the placeholders in a catalog text with the values for this node. */
+    /** Replaces the placeholders in a catalog text with the values for this node. Paths are shell-quoted. */
     String expand(String template) {
         Path data = disk.map(DiskEvidence::directory).orElse(Path.of("DATA_DIR"));
         return template.replace("{member}", localLabel())
                 .replace("{unit}", node.unitName())
-                .replace("{data}", data.toString())
-                .replace("{database}", MemberFiles.databaseFile(data).toString())
+                .replace("{data}", ShellWords.quote(data))
+                .replace("{database}", ShellWords.quote(MemberFiles.databaseFile(data)))
                 .replace("{etcdctl}", NextSteps.etcdctl(this))
                 .replace("{status}", node.manualCommands().status())
                 .replace("{stop}", node.manualCommands().stop())
@@ -447,7 +448,7 @@ record Evidence(
                 "WorkingDirectory= does not exist or is not accessible to the unit's user."
                         + localConfig
                                 .map(config -> " To create it for that user: install -d -o USER "
-                                        + config.settings().workingDirectory())
+                                        + ShellWords.quote(config.settings().workingDirectory()))
                                 .orElse("");
             case 203 -> "The program in ExecStart= does not exist or is not executable by the unit's user.";
             case 209 -> "StandardOutput= cannot be opened.";

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -250,7 +251,7 @@ final class NextSteps {
                 .flatMap(voter -> cluster.observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
                 .map(URI::toString)
                 .collect(Collectors.joining(","));
-        return (endpoints.isEmpty() ? "" : "ETCDCTL_ENDPOINTS=" + endpoints + " ")
+        return (endpoints.isEmpty() ? "" : "ETCDCTL_ENDPOINTS=" + ShellWords.quote(endpoints) + " ")
                 + assignment("ETCDCTL_CACERT", evidence, LocalMember::ca)
                 + assignment("ETCDCTL_CERT", evidence, LocalMember::certificate)
                 + assignment("ETCDCTL_KEY", evidence, LocalMember::key)
@@ -261,7 +262,7 @@ final class NextSteps {
             String name, Evidence evidence, Function<LocalMember, Optional<SourcedValue<Path>>> file) {
         return evidence.localConfig()
                 .flatMap(file)
-                .map(path -> name + "=" + path.value() + " ")
+                .map(path -> name + "=" + ShellWords.quote(path.value()) + " ")
                 .orElse("");
     }
 }

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.util.Optional;
 
@@ -28,7 +29,9 @@ final class FileOperationStore implements OperationStore {
             Notice notice = Notice.of("Cannot read the checkpoint " + file.path() + ": " + e.getMessage())
                     .withDetail(
                             "Operations on this node are blocked until the file is moved aside and the agent is restarted.")
-                    .withNext("To move it aside", "mv " + file.path() + " " + file.path() + ".aside");
+                    .withNext(
+                            "To move it aside",
+                            "mv " + ShellWords.quote(file.path()) + " " + ShellWords.quote(file.path() + ".aside"));
             throw new OperationStoreException(notice, e);
         }
     }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.storage;
 
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -33,8 +34,8 @@ public final class ReadAccess {
             directory = directory.resolve(name);
         }
         return "permission denied for user " + user + " (" + describeOwnership(absolute)
-                + "). To grant access, run: chgrp " + user + " " + absolute + " && chmod g+r " + absolute
-                + ", or: setfacl -m u:" + user + ":r " + absolute;
+                + "). To grant access, run: chgrp " + user + " " + ShellWords.quote(absolute) + " && chmod g+r "
+                + ShellWords.quote(absolute) + ", or: setfacl -m u:" + user + ":r " + ShellWords.quote(absolute);
     }
 
     /** Returns whether the file is world-readable, or false if its mode cannot be read. */

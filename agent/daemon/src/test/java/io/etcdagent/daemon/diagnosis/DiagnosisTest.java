@@ -58,6 +58,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -95,6 +96,20 @@ final class DiagnosisTest {
     private static final UnitState RUNNING_UNIT =
             new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
     private static final UnitState STOPPED_UNIT = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
+
+    @Test
+    void diagnose_pathWithShellCharacters_quotesPathInCommands() {
+        Evidence evidence = EvidenceFixture.crashLooping(3, 2)
+                .disk(EvidenceFixture.disk(
+                        Path.of("/mnt/etcd $1"), DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), Long.MAX_VALUE))
+                .withLog("panic: failed to open database: invalid database", "walpb: crc mismatch")
+                .evidence();
+
+        String report = Diagnosis.of(evidence).findings().toString();
+
+        assertTrue(report.contains("db check --file '/mnt/etcd $1/member/snap/db'"), report);
+        assertTrue(report.contains("wal summary --dir '/mnt/etcd $1'"), report);
+    }
 
     @Test
     void diagnose_healthyMember_findsNothing() {

@@ -79,10 +79,14 @@ final class EvidenceFixture {
     }
 
     static DiskEvidence disk(DirectoryState state, int segments, OptionalLong snapshot, long free) {
+        return disk(DATA, state, segments, snapshot, free);
+    }
+
+    static DiskEvidence disk(Path directory, DirectoryState state, int segments, OptionalLong snapshot, long free) {
         return new DiskEvidence(
-                DATA,
+                directory,
                 state,
-                DATA.resolve("member/wal"),
+                directory.resolve("member/wal"),
                 segments,
                 segments > 0,
                 snapshot,
