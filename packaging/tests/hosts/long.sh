@@ -91,6 +91,14 @@ scenario_clock_jump_during_restart() {
     assert restart_agent_with host3
 }
 
+# logged_out_of_memory HOST PID: searches the whole log of that agent process. If memory runs out during a garbage
+# collection, the error is followed by a crash dump of about 1000 lines.
+logged_out_of_memory() {
+    local lines
+    on_host "$1" journalctl --sync && lines=$(on_host "$1" journalctl -o cat --no-pager -t etcd-agent "_PID=$2") || return 1
+    [[ $lines = *OutOfMemoryError* ]] || fail "no OutOfMemoryError in the agent's log: $(grep -v '^ ' <<<"$lines" | tail -n 40)"
+}
+
 # Clients cannot exhaust the agent's heap, so this limits its address space and then makes it read a large value.
 scenario_agent_out_of_memory_during_restart() {
     local old_pid
@@ -101,7 +109,7 @@ scenario_agent_out_of_memory_during_restart() {
     assert as_etcd prlimit --pid "$old_pid" --as=1 || return 1
     api host1 '/v1/keys/large?valueBytes=1000000' >/dev/null
     assert await 60 agent_was_restarted host1 "$old_pid" || return 1
-    assert on_host host1 sh -c 'journalctl -u etcd-agent -n 200 --no-pager | grep -q OutOfMemoryError' || return 1
+    assert logged_out_of_memory host1 "$old_pid" || return 1
     etcdctl_with_long_timeout host2 del large >/dev/null
     clear_breakpoint host1
     wait_for_background

@@ -33,7 +33,8 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
     private static final String ETCD_ERROR_PREFIX = "etcdserver: ";
 
-    private static final String NO_LEADER = "etcdserver: no leader";    /** The error message with which etcd 3.4 denies a stream. Unlike other etcd errors, it has no prefix. */
+    private static final String NO_LEADER = "etcdserver: no leader";
+    /** The error message with which etcd 3.4 denies a stream. Unlike other etcd errors, it has no prefix. */
     private static final String ETCD_34_STREAM_DENIED = "auth: permission denied";
 
     /** The message of Go's {@code context.DeadlineExceeded}. */
