@@ -185,7 +185,10 @@ final class CrashRecovery {
         return node == null ? "The local member" : node.label();
     }
 
-    /** Treats a reboot lock as a start once the host has rebooted, because the member is then expected to come up. */
+    /**
+     * Advances a reboot lock to the start phase once the host has rebooted, because the member is then expected to come
+     * up.
+     */
     private OperationCheckpoint advanceIfRebooted(OperationCheckpoint checkpoint) {
         return checkpoint.kind() == OperationKind.REBOOT_LOCK
                         && checkpoint.mayHaveStoppedEtcd()
@@ -212,15 +215,15 @@ final class CrashRecovery {
         boolean sameOperation = latest != null && latest.operationId().equals(disruption.operation());
         boolean stopOnlyInRecord = disruption.isKeepingMemberDown() && running == null && !sameOperation;
         if (stopOnlyInRecord) {
-            // A stop that is refused at the last moment cannot remove its record without a quorum, and another
-            // operation may have replaced its checkpoint since.
+            // A stop that is refused at the last moment cannot remove its record without a quorum, and a later
+            // operation may since have overwritten the stop's checkpoint.
             boolean neverStopped = disruption.phase() == Phase.STOP
                     && readUnitState().map(UnitState::isActive).orElse(false);
             return neverStopped
                     ? startAndVerify(state)
                     : keepDown(disruption, Notice.of(disruption.describe()).withNext(NextCommands.START));
         }
-        // The record of a finished operation means that the operation was undone but could not remove it.
+        // If the operation has finished but its record remains, it was undone and failed to remove the record.
         boolean undone = sameOperation && running == null;
         boolean affected = state.mayHaveStoppedEtcd()
                 || (!undone && PhaseRules.mayHaveAffectedEtcd(disruption.kind(), disruption.phase()));
@@ -235,7 +238,8 @@ final class CrashRecovery {
     private static PendingWork pendingWorkWithoutRecord(
             LocalNode node, @Nullable OperationCheckpoint running, CoordinationException readError) {
         if (running == null) {
-            // No work is known to be pending, and the same error fails the gates of any request to stop a member.
+            // There is no known pending work. Any request to stop a member will hit the same read error and fail its
+            // gates.
             return new PendingWork.None();
         }
         if (running.needsExplicitStart()) {
@@ -391,7 +395,7 @@ final class CrashRecovery {
             }
             if (!hookDeadline.isExpired()) {
                 hookStateDeadline = null;
-                // The previous process may have armed the timer almost five minutes ago, so it can be about to elapse.
+                // The previous process may have armed the timer almost five minutes ago, so it may be about to fire.
                 timer.ensureStarted();
                 timer.renewIfDue();
                 return true;
@@ -417,7 +421,8 @@ final class CrashRecovery {
                 if (!startIfSafe(stop.operationId())) {
                     return START_FAILED;
                 }
-                // Otherwise, if etcd restarts before it is healthy, the stop would appear to have taken effect.
+                // Checkpoint the start phase. Otherwise, if etcd restarts before it is healthy, the stop would appear
+                // to have taken effect.
                 store.tryWrite(stop.withPhase(Phase.START));
                 return startAndVerify(state);
             }

@@ -33,7 +33,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class GateCheck implements OperationGates {
 
-    /** The lock must remain valid for at least its TTL divided by this value, which is 5 of 30 seconds. */
+    /** The lock must remain valid for at least its TTL divided by this value: 5 seconds with a TTL of 30 seconds. */
     private static final int MIN_LOCK_VALIDITY_DIVISOR = 6;
 
     /** Without a quorum, the lock and the record are not read, because the reads would only time out. */

@@ -218,7 +218,10 @@ public final class MemberStart {
         }
     }
 
-    /** A mismatch has its own, shorter deadline, and a member that only has to settle never times out. */
+    /**
+     * Returns whether the wait has timed out. A mismatch has its own, shorter deadline, and the wait never times out if
+     * only the settle time remains.
+     */
     private boolean hasTimedOut(Deadline deadline, List<GateView> failedGates) {
         if (!StartGates.isMismatch(failedGates)) {
             mismatchDeadline = null;

@@ -150,7 +150,10 @@ public record OperationCheckpoint(
         return Objects.requireNonNullElse(baseline, Baseline.NONE);
     }
 
-    /** Returns whether the member was held down or came back with a mismatch. Either must pause a rollout. */
+    /**
+     * Returns whether the member was held down or came back with different members or older data. Either pauses a
+     * rollout.
+     */
     public boolean hasFailedVerification() {
         return mismatch || holdDownReason != null;
     }
@@ -163,7 +166,7 @@ public record OperationCheckpoint(
         return state == OperationState.RUNNING;
     }
 
-    /** Returns whether the unit is still in the invocation that this operation was going to stop. */
+    /** Returns whether the unit still has the invocation ID that this operation was going to stop. */
     boolean isPreviousInvocation(UnitState unit) {
         return Objects.equals(unit.invocationId().orElse(null), previousInvocationId);
     }

@@ -284,7 +284,10 @@ public final class OperationRun {
         events.enterPhase(phase, message);
     }
 
-    /** Like {@link #advance}, for a phase that a restarted agent can only handle correctly if it is checkpointed. */
+    /**
+     * Like {@link #advance}, but fails if the checkpoint cannot be written. Use it for phases that a restarted agent
+     * must know about to resume safely.
+     */
     public void advanceDurably(Phase phase, String message) throws OperationStoreException {
         store.write(checkpoint.withPhase(phase));
         checkpoint = checkpoint.withPhase(phase);

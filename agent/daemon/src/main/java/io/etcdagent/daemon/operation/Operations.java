@@ -542,7 +542,10 @@ public final class Operations implements AutoCloseable {
         }
     }
 
-    /** A dry run changes nothing, so its caller does not have to wait for a pass of crash recovery. */
+    /**
+     * Returns false for a dry run, which changes nothing, so that its caller does not wait for a pass of crash
+     * recovery.
+     */
     private static boolean canChangePendingWork(OperationRequest request) {
         OperationKind kind = request.kind();
         return !request.dryRun()
@@ -612,7 +615,8 @@ public final class Operations implements AutoCloseable {
             setPendingWork(blocker.get());
             return;
         }
-        // This blocks new requests. One that was accepted during the check above takes precedence.
+        // Setting the pending work blocks new requests. A request that was accepted during the check above takes
+        // precedence.
         setPendingWork(new PendingWork.Cleanup(
                 checkpoint.kind().displayName() + " " + checkpoint.operationId() + " is being resumed."));
         if (current().isPresent()) {

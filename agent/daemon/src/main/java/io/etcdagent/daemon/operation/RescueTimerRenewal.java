@@ -19,7 +19,7 @@ public final class RescueTimerRenewal {
     private final EtcdUnit unit;
     private final Time time;
 
-    /** Null while the renewal is not started. */
+    /** Null until renewal has been started. */
     private @Nullable Deadline nextRenewal;
 
     RescueTimerRenewal(EtcdUnit unit, Time time) {
@@ -27,7 +27,7 @@ public final class RescueTimerRenewal {
         this.time = time;
     }
 
-    /** Starts the renewal for a timer that the caller arms itself. */
+    /** Starts periodic renewal without arming the timer. The caller must arm it. */
     void markArmed() {
         nextRenewal = time.after(RENEWAL_INTERVAL);
     }
@@ -43,14 +43,14 @@ public final class RescueTimerRenewal {
         }
     }
 
-    /** Arms the timer and starts the renewal, unless it is already started. */
+    /** Arms the timer and starts periodic renewal, unless renewal has already been started. */
     public void ensureStarted() {
         if (nextRenewal == null) {
             arm();
         }
     }
 
-    /** Re-arms the timer if the renewal is started and due. */
+    /** Re-arms the timer if renewal has been started and the next renewal is due. */
     public void renewIfDue() {
         if (nextRenewal != null && nextRenewal.isExpired()) {
             arm();

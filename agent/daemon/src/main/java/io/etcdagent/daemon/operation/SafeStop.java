@@ -90,7 +90,7 @@ public final class SafeStop {
             if (claim != null) {
                 throw OperationAbortedException.failed(e);
             }
-            // The usual cause is a lost quorum, which the gates explain better than a timeout does.
+            // The usual cause is a lost quorum, so report the failed gates, which are more informative than a timeout.
             List<GateView> failedGates = Gate.failed(gates.dryRun(run.request()));
             throw failedGates.isEmpty()
                     ? OperationAbortedException.failed(e)
@@ -234,8 +234,8 @@ public final class SafeStop {
     }
 
     /**
-     * Writes the disruption record again after it was removed from an operation that is past its point of no return.
-     * Waits for the restart lock like any other operation.
+     * Recreates the disruption record of an operation that is past its point of no return, after the record was removed
+     * externally. Waits for the restart lock like any other operation.
      */
     public void restoreRecord() throws OperationAbortedException, CoordinationException, InterruptedException {
         try {
