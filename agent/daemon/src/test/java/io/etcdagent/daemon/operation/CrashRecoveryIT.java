@@ -251,7 +251,7 @@ class CrashRecoveryIT {
         assertEquals(1, unit.startCount());
     }
 
-    /** The data may be corrupt, and this is the only pending work that allows a recovery here. */
+    /** The data may be corrupt, so the pending work must be of the kind that still allows a recovery. */
     @Test
     void reconcile_unhealthyAfterDefragmentation_allowsRecovery() throws Exception {
         simulateCrash(OperationKind.DEFRAGMENT, Phase.VERIFY);
@@ -300,7 +300,7 @@ class CrashRecoveryIT {
         assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
     }
 
-    /** Otherwise a start would be refused. */
+    /** The result must be {@code Maintenance} even if the checkpoint cannot be written, or a start would be refused. */
     @Test
     void reconcile_completedStopAndDiskFull_keepsMemberDown() throws Exception {
         store.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
@@ -371,7 +371,10 @@ class CrashRecoveryIT {
         assertFalse(fixture.hasRecord());
     }
 
-    /** Otherwise a script that requests the lock again would be refused until the lock is released. */
+    /**
+     * If the record stayed incomplete, a script that requests the lock again would be refused until the lock is
+     * released.
+     */
     @Test
     void reconcile_rebootLockWithIncompleteRecord_completesRecord() throws Exception {
         simulateCrash(OperationKind.REBOOT_LOCK, Phase.HOOK);
@@ -394,7 +397,7 @@ class CrashRecoveryIT {
         assertEquals(1, unit.startCount());
     }
 
-    /** The quorum may depend on this member, and any other pending work would refuse a start. */
+    /** The quorum may depend on this member, and {@code Maintenance} is the only pending work that accepts a start. */
     @Test
     void reconcile_recoveryOfStoppedMemberWithoutQuorum_allowsStart() throws Exception {
         store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null)

@@ -80,7 +80,7 @@ class OperationCheckpointTest {
                 finished.keepsMemberDown() || finished.isCommittedReplacement() || finished.isUncommittedReplacement());
     }
 
-    /** Otherwise an agent that crashed during the recovery would start a member that is stopped for maintenance. */
+    /** An agent that crashes during the recovery must not start a member that is stopped for maintenance. */
     @Test
     void keepsMemberDown_uncommittedRecovery_inheritsFromPreviousStop() {
         OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null);

@@ -118,7 +118,7 @@ final class RestartIT {
         assertAborted(execute(OperationKind.STOP), "Nothing was stopped");
     }
 
-    /** The final gate check and the lock both expire. */
+    /** A pause of 11 seconds invalidates the final gate check, and a pause of 30 seconds also expires the lock. */
     @ParameterizedTest
     @CsvSource({"11, this host was paused", "30, The restart lock may have expired"})
     void restart_hostPausedAfterFinalCheck_stopsNothing(int seconds, String expectedMessage) throws Exception {
@@ -167,7 +167,9 @@ final class RestartIT {
         assertEquals(Set.of(), failingCalls);
     }
 
-    /** An agent that crashes between the two must start the member instead of keeping it down. */
+    /**
+     * If the agent crashes between the checkpoint and the start, it must start the member instead of keeping it down.
+     */
     @Test
     void start_writesCheckpointBeforeStartingEtcd() throws Exception {
         OperationView result = execute(OperationKind.STOP);
