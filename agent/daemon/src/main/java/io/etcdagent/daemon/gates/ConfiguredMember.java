@@ -103,9 +103,9 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
     }
 
     /**
-     * Returns this node's entry in the member list if a different member provably serves the local endpoint. A member with
-     * the local peer URL is never a mismatch, whatever its name. Neither is a member that was renamed but not yet
-     * restarted, because the list still has its old name.
+     * Returns this node's entry in the member list if the local endpoint is known to be served by a different member. A
+     * responding member with the local peer URL is never a mismatch, whatever its name. Neither is a member that was
+     * renamed but not yet restarted, because the list still has its old name.
      */
     public Optional<Member> findMismatchedEntry(ClusterView cluster) {
         Member respondingMember = cluster.localMember().orElse(null);

@@ -16,7 +16,10 @@ import java.util.stream.Stream;
  */
 public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator) {
 
-    /** Summarized first, because an unreachable cluster or ongoing maintenance usually explains the other failures. */
+    /**
+     * The gates that a summary lists first, because an unreachable cluster or ongoing maintenance usually explains the
+     * other failures.
+     */
     private static final List<GateId> PRIORITY = List.of(GateId.CLUSTER_REACHABLE, GateId.NO_OTHER_DISRUPTION);
 
     static <C> Gate<C> hard(GateId id, Function<C, GateResult> evaluator) {

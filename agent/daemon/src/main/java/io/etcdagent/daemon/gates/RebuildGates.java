@@ -206,8 +206,9 @@ public final class RebuildGates {
     }
 
     /**
-     * Only an operator can know the state of an unreachable host, or what a quorum of the other members committed without
-     * this node. The local member's uptime proves nothing, because it may have been partitioned.
+     * Passes if the state of every other voter is known and the unresponsive voters cannot have formed a quorum without
+     * this node. Otherwise only an operator can tell whether they are serving clients or have newer data. The local
+     * member's uptime proves nothing, because it may have been partitioned.
      */
     private static GateResult membersLost(RebuildContext context) {
         List<Peer> unreachableVoters = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);

@@ -245,7 +245,8 @@ public final class RecoverGates {
 
     /**
      * Passes if the other healthy voters form a quorum. The quorum then holds throughout the recovery: the removal does
-     * not increase the quorum size, a learner does not count, and the promotion adds a healthy voter. A single voter is a quorum if the local node has no vote.
+     * not increase the quorum size, a learner does not count, and the promotion adds a healthy voter. A single other
+     * voter is enough if the local node is not a voter.
      */
     private static GateResult quorumWithoutMe(OtherMembers others) {
         List<Member> voters = others.voters();

@@ -261,7 +261,10 @@ public final class StartGates {
         return members.stream().map(MemberId::hex).sorted().toList();
     }
 
-    /** Catching up with the leader proves nothing if this member is the leader or all members were rolled back. */
+    /**
+     * Passes if the member's data is at least as recent as before the stop. Catching up with the leader does not prove
+     * this if the member is the leader or all members were rolled back.
+     */
     private GateResult dataNotBehind(ClusterView cluster) {
         String rollback = cluster.rolledBackMembers().get(memberId);
         if (rollback != null) {
