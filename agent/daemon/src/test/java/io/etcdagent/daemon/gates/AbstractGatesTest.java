@@ -18,8 +18,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Base class for table-driven tests of a set of gates. A subclass provides its cases in a static method {@code table}.
- * Gate lists are space-separated wire names.
+ * Base class for table-driven tests of a set of gates. A subclass provides its cases in a static method named {@code
+ * table}. Lists of gates are written as gate names separated by spaces.
  */
 abstract class AbstractGatesTest {
 

@@ -229,7 +229,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void check_doesNotTouchDataLogOrSocket() throws IOException {
+    void check_leavesDataDirLogFileAndSocketUntouched() throws IOException {
         Path socket = Files.createFile(directory.resolve("localhost:2379"));
         variables.remove("ETCD_DATA_DIR");
         variables.put("ETCD_LISTEN_CLIENT_URLS", member.clientUrl() + ",unix://localhost:2379");
@@ -371,13 +371,13 @@ final class HostPreflightIT {
         "3.4.45, 3.5.0, false",
         "4.5.0, 3.5.0, false"
     })
-    void checkVersion_allowsOneMinorVersionAhead(String program, String current, boolean allowed) {
+    void checkVersion_allowsOneMinorVersionAhead(String binaryVersion, String clusterVersion, boolean allowed) {
         assertEquals(
                 allowed,
                 HostPreflight.checkVersion(
                                 Path.of("etcd"),
-                                EtcdVersion.parse(program).orElseThrow(),
-                                EtcdVersion.parse(current).orElseThrow())
+                                EtcdVersion.parse(binaryVersion).orElseThrow(),
+                                EtcdVersion.parse(clusterVersion).orElseThrow())
                         .isEmpty());
     }
 
