@@ -42,7 +42,7 @@ final class CertificateCheck {
     /**
      * Creates the check.
      *
-     * @param agentCa the CA file that the agent verifies its member with, which may differ from the one that etcd
+     * @param agentCa the CA file that the agent uses to verify its member, which may differ from the one that etcd
      *     trusts
      */
     CertificateCheck(Optional<Path> agentCa) {

@@ -134,7 +134,8 @@ final class DataCheck {
 
     private void save(Path directory) {
         try {
-            // A manual check as root would leave a file that the agent cannot read.
+            // Write only as the owner of the state directory. A manual check run as root would leave a file that the
+            // agent cannot read.
             if (Files.getOwner(lastWalDirectory.path().resolveSibling("."))
                     .getName()
                     .equals(System.getProperty("user.name"))) {
@@ -201,8 +202,8 @@ final class DataCheck {
     }
 
     /**
-     * With another cluster's data, etcd would serve the wrong data to clients. With another member's data, it would
-     * vote twice.
+     * Checks that the data belongs to this member. With another cluster's data, etcd would serve the wrong data to
+     * clients. With another member's data, that member could vote twice.
      */
     private static List<PreflightFinding> checkOwner(DataDirectory data, NextStart nextStart, ClusterView cluster)
             throws IOException {

@@ -115,7 +115,8 @@ final class EtcdValidator {
     private static List<PreflightFinding> validateFile(NextStart nextStart, Path program, ConfigFile file)
             throws IOException {
         boolean switchesUser = !nextStart.launcher().isEmpty();
-        // etcd's user can influence the path, and must not obtain a copy of a file that only root can read.
+        // etcd's user can influence the path, so make sure that it can read the file. Otherwise the temporary copy
+        // would expose a file that only root can read.
         if (switchesUser
                 && !run(nextStart, Path.of("/bin/cat"), List.of(file.path().toString()), Map.of())
                         .stdout()

@@ -63,7 +63,7 @@ public final class HostPreflight implements Preflight {
     /**
      * Creates the preflight without performing any I/O.
      *
-     * * @param agentCa the CA file that the agent verifies its member with
+     * @param agentCa the CA file that the agent uses to verify its member
      * @param sandboxedDirectories the directories whose contents may be hidden from this process
      */
     public HostPreflight(
@@ -197,7 +197,10 @@ public final class HostPreflight implements Preflight {
         }
     }
 
-    /** The old members could regain a quorum alongside the cluster that replaced theirs. */
+    /**
+     * Checks that no rebuilt cluster has replaced this member's cluster. The old members could otherwise regain a
+     * quorum alongside the new cluster.
+     */
     private static List<PreflightFinding> checkNotRebuilt(NextStart nextStart, ClusterView cluster) {
         return OtherClusters.findSuccessor(cluster).stream()
                 .map(successor -> new PreflightFinding(
@@ -325,7 +328,8 @@ public final class HostPreflight implements Preflight {
         try {
             findings.addAll(validator.validate(nextStart, program, files));
         } catch (IOException e) {
-            // A rejection could only block a restart, so a failed validation must not block a start either.
+            // Settings that etcd rejects block only a restart, so a validation that cannot run must not block a start
+            // either.
             findings.add(new PreflightFinding(
                     Kind.NOT_VALIDATED,
                     "Cannot validate etcd's settings: " + e.getMessage() + ".",
@@ -335,7 +339,8 @@ public final class HostPreflight implements Preflight {
     }
 
     /**
-     * If all members run this minor version, the stored version is irrelevant: the disk may predate several upgrades.
+     * Returns whether all responding members run this minor version. If so, the stored cluster version is irrelevant,
+     * because the data on disk may predate several upgrades.
      */
     private static boolean allMembersRunMinorVersion(EtcdVersion version, ClusterView cluster) {
         Set<Optional<Integer>> minors = cluster.statuses()
