@@ -35,7 +35,7 @@ import org.snakeyaml.engine.v2.nodes.Tag;
  * @param text the content of the file
  * @param settings the values by flag name
  * @param topLevelKeys the keys of the settings outside any section
- * @param misplacedKeys the TLS settings that etcd silently ignores in their position, as {@code KEY} or {@code SECTION.KEY}
+ * @param misplacedKeys the TLS settings that etcd silently ignores because they are in the wrong section, as {@code KEY} or {@code SECTION.KEY}
  */
 public record ConfigFile(
         Path path, String text, Map<String, String> settings, List<String> topLevelKeys, List<String> misplacedKeys) {

@@ -130,7 +130,10 @@ public final class EtcdDiscovery {
                 unreadableFiles);
     }
 
-    /** Newer systemd versions flag every unit for a reload once any unit was enabled or disabled without one. */
+    /**
+     * Returns whether systemd flags all units as needing a reload. Newer versions do so after any unit is enabled or
+     * disabled without a daemon-reload. systemd-journald.service serves as an unrelated unit to compare with.
+     */
     private boolean isReloadNeededGlobally() throws UnitException {
         return SystemdUnit.readDefinition(systemctl, new UnitName("systemd-journald.service"))
                 .reloadNeeded();
@@ -165,7 +168,7 @@ public final class EtcdDiscovery {
     /**
      * Builds the command and environment of the unit's next start.
      *
-     * * @param missingFiles receives a problem for each required file that does not exist
+     * @param missingFiles receives a problem for each required file that does not exist
      * @param problems receives a problem for each unreadable file
      */
     private static EtcdCommand buildCommand(

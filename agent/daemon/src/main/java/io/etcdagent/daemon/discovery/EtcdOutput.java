@@ -21,8 +21,8 @@ public final class EtcdOutput {
     private EtcdOutput() {}
 
     /**
-     * Returns whether etcd logs with this line that it has published its attributes through Raft, and has therefore
-     * applied all earlier entries (embed/serve.go).
+     * Returns whether this is etcd's "ready to serve client requests" line. etcd logs it after publishing its
+     * attributes through Raft, so it has applied all earlier entries (embed/serve.go in etcd).
      */
     public static boolean isReadyMessage(String line) {
         return READY.matcher(line).matches();

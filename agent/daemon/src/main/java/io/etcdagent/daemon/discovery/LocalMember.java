@@ -31,7 +31,7 @@ public record LocalMember(
         Optional<SourcedValue<Path>> key,
         Optional<CertificateFile> serverCertificate) {
 
-    /** DefaultQuotaBytes in server/etcdserver/quota.go. */
+    /** etcd's default quota: DefaultQuotaBytes in its server/etcdserver/quota.go. */
     private static final long DEFAULT_QUOTA_BYTES = 2L << 30;
 
     /** The certificate that {@code --auto-tls} creates, relative to the data directory. */
@@ -234,7 +234,7 @@ public record LocalMember(
 
     /**
      * Returns a message if the responding member does not have the configured name. Returns empty for an unstarted
-     * member, because etcd publishes its name at each start.
+     * member, which has no name until etcd publishes it at startup.
      */
     public Optional<String> describeNameMismatch(Member respondingMember) {
         SourcedValue<String> name = settings.name();

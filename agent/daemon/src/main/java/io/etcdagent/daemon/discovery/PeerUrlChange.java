@@ -34,7 +34,7 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
     }
 
     /**
-     * Returns whether a listed URL may be another spelling of a configured one. etcd resolves host names when it
+     * Returns whether a listed URL may refer to the same address as a configured one. etcd resolves host names when it
      * compares peer URLs at bootstrap, so one side may have a host name where the other has its IP address.
      */
     public boolean isPossibleAlias() {
