@@ -103,6 +103,8 @@ logged_out_of_memory() {
 scenario_agent_out_of_memory_during_restart() {
     local old_pid
     expected_down=(host1)
+    # Give malloc a reserve, so that the Java heap runs out first. Native code may crash without an OutOfMemoryError.
+    assert restart_agent_with host1 Environment=MALLOC_TOP_PAD_=67108864 && assert await_idle_cluster || return 1
     assert restart_until_breakpoint host1 hook || return 1
     old_pid=$(main_pid host1 etcd-agent)
     head -c 1000000 /dev/zero | etcdctl_with_long_timeout host2 put large >/dev/null || return 1
@@ -113,6 +115,7 @@ scenario_agent_out_of_memory_during_restart() {
     etcdctl_with_long_timeout host2 del large >/dev/null
     clear_breakpoint host1
     wait_for_background
+    assert await_idle_cluster && assert restart_agent_with host1
 }
 
 # verify_clock_jump touch|rm: checks the timestamps of the last operation, which started before the jump and finished
