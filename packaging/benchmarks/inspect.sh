@@ -12,12 +12,12 @@ usage: bash packaging/benchmarks/inspect.sh [--etcd DIR] [--keys N] [--file-keys
 
 Writes a million keys (--keys) with 100-byte values to one member. Measures the time to list them, with and without
 values, using etcdctl, etcd-agentctl and curl on the agent's socket. Also measures the agent's memory growth and the
-duration of etcd-agentctl tables.
+duration of etcd-agentctl prefixes.
 Results are medians of three rounds (--rounds). Targets: at least as fast as etcdctl, and at most 8 MiB of growth.
 Uses the binary built by 'mvn -Ppackages package'.
 
 Then adds 800,000 keys (--file-keys; 0 skips this part) with 1000-byte values, for a database of about 1 GB, stops the
-member, and compares etcd-agentctl db tables with reading the cached file once. Target: at most twice as long.
+member, and compares etcd-agentctl db prefixes with reading the cached file once. Target: at most twice as long.
 
 The benchmark fails if a key is missing, but not if it misses a performance target.
 END
@@ -106,7 +106,7 @@ benchmark_listing() {
         echo $(($(sort -n "$work/rss.kib" | tail -n 1) - initial_rss)) >>"$work/growth.kib"
         rm "$work/rss.kib"
         expected='/inspect/'
-        [ "$(measure tables ctl tables)" -ge 1 ] || die "etcd-agentctl tables did not list the keys"
+        [ "$(measure prefixes ctl prefixes)" -ge 1 ] || die "etcd-agentctl prefixes did not list the keys"
     done
     echo "listing $keys keys with values of 100 bytes, etcd $(etcd_version "$etcd"), median of $rounds:"
     print_row etcdctl-keys 'etcdctl get --prefix --keys-only'
@@ -116,7 +116,7 @@ benchmark_listing() {
     print_row curl-keys 'curl /v1/keys (with sizes)' etcdctl-keys
     print_row curl-keys-only 'curl /v1/keys?keysOnly=true' etcdctl-keys
     print_row curl-values 'curl /v1/keys?valueBytes=1000' etcdctl-values
-    print_row tables 'etcd-agentctl tables'
+    print_row prefixes 'etcd-agentctl prefixes'
     sort -n "$work/growth.kib" | awk -v base="$initial_rss" '{ max = $1 } END {
         printf "  maximum RSS growth: %.1f MiB, from %.1f MiB: %s\n", max / 1024, base / 1024,
             (max <= 8192 ? "target met (8 MiB)" : "TARGET MISSED (8 MiB)") }'
@@ -131,12 +131,12 @@ benchmark_database_file() {
     expected='/payload/'
     for ((round = 0; round < rounds; round++)); do
         measure file-read dd if="$file" of=/dev/null bs=1M status=none >/dev/null
-        [ "$(measure file-tables "$ctl_program" db tables --file "$file")" -ge 1 ] || die "etcd-agentctl db tables did not list the keys"
+        [ "$(measure file-prefixes "$ctl_program" db prefixes --file "$file")" -ge 1 ] || die "etcd-agentctl db prefixes did not list the keys"
     done
     echo "database file, $(($(stat -c %s "$file") / 1048576)) MiB, median of $rounds:"
     print_row file-read 'sequential read (dd bs=1M)'
-    print_row file-tables 'etcd-agentctl db tables'
-    awk -v value="$(median file-tables)" -v baseline="$(median file-read)" 'BEGIN {
+    print_row file-prefixes 'etcd-agentctl db prefixes'
+    awk -v value="$(median file-prefixes)" -v baseline="$(median file-read)" 'BEGIN {
         printf "  %.1f x the sequential read: %s\n", value / baseline, (value / baseline <= 2 ? "target met (2)" : "TARGET MISSED (2)") }'
 }
 

@@ -158,7 +158,7 @@ groups:
         annotations:
           summary: "The database of {{ $labels.member }} ({{ $labels.member_id }}) uses {{ $value | humanizePercentage }} of its quota"
           description: "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared."
-          command: "etcd-agentctl tables; etcd-agentctl defragment --cluster"
+          command: "etcd-agentctl prefixes; etcd-agentctl defragment --cluster"
 
       - alert: EtcdQuotaUsageCritical
         expr: >-
@@ -169,7 +169,7 @@ groups:
         annotations:
           summary: "The database of {{ $labels.member }} ({{ $labels.member_id }}) uses {{ $value | humanizePercentage }} of its quota"
           description: "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared."
-          command: "etcd-agentctl tables; etcd-agentctl defragment --cluster"
+          command: "etcd-agentctl prefixes; etcd-agentctl defragment --cluster"
 
       - alert: EtcdFragmentationHigh
         expr: >-

@@ -788,7 +788,7 @@ tests:
             exp_annotations:
               summary: 'The database of etcd-1 (1a) uses 96% of its quota'
               description: 'At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared.'
-              command: 'etcd-agentctl tables; etcd-agentctl defragment --cluster'
+              command: 'etcd-agentctl prefixes; etcd-agentctl defragment --cluster'
   - name: 'EtcdBackupTooOld: no backup for three intervals'
     interval: 1m
     input_series:

@@ -608,14 +608,14 @@ paths:
         "200": { $ref: "#/components/responses/Lines" }
         default: { $ref: "#/components/responses/Problem" }
 
-  /v1/tables:
+  /v1/prefixes:
     get:
-      operationId: tables
+      operationId: prefixes
       x-role: inspect
       summary: Summarize the keys under a prefix as a tree of slash-delimited prefixes
       description: |
-        Uses the same line format as /v1/keys, with one table per prefix. Tables are sorted largest first, and each is
-        followed by its children. If there are too many tables to fit in memory, the smallest children of a prefix are
+        Uses the same line format as /v1/keys, with one line per prefix. Prefixes are sorted largest first, and each is
+        followed by its children. If there are too many prefixes to fit in memory, the smallest children of a prefix are
         merged into one entry.
       parameters:
         - $ref: "#/components/parameters/Prefix"
@@ -1600,7 +1600,7 @@ components:
       properties:
         header: { $ref: "#/components/schemas/InspectHeader" }
         key: { $ref: "#/components/schemas/KeyView" }
-        table: { $ref: "#/components/schemas/TableView" }
+        prefixSize: { $ref: "#/components/schemas/PrefixSizeView" }
         lease: { $ref: "#/components/schemas/LeaseView" }
         event: { $ref: "#/components/schemas/EventView" }
         trailer: { $ref: "#/components/schemas/InspectTrailer" }
@@ -1621,7 +1621,7 @@ components:
       type: object
       required: [count]
       properties:
-        count: { type: integer, format: int64, description: "The number of keys, tables, leases or events sent." }
+        count: { type: integer, format: int64, description: "The number of keys, prefixes, leases or events sent." }
 
     KeyView:
       description: A key at a specific revision.
@@ -1636,7 +1636,7 @@ components:
         size: { type: integer, format: int64, description: The value size in bytes. Absent if it was not requested or the value exceeds the agent's limit. }
         value: { type: string, contentEncoding: base64, description: "The value, truncated to the requested length." }
 
-    TableView:
+    PrefixSizeView:
       description: Statistics for the keys under a prefix.
       type: object
       required: [prefix, depth, keys, bytes, maxModRevision]
@@ -1645,8 +1645,8 @@ components:
         depth: { type: integer, format: int32, description: 0 for the requested prefix. }
         keys: { type: integer, format: int64 }
         bytes: { type: integer, format: int64, description: The total size of the keys and values. }
-        maxModRevision: { type: integer, format: int64, description: The highest modRevision. May be 0 for merged tables. }
-        mergedTables: { type: integer, format: int64, description: The number of small tables merged into this entry. Absent for a single table. }
+        maxModRevision: { type: integer, format: int64, description: The highest modRevision. May be 0 for merged prefixes. }
+        mergedPrefixes: { type: integer, format: int64, description: The number of small prefixes merged into this entry. Absent for a single prefix. }
 
     LeaseView:
       description: A lease.

@@ -5,14 +5,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One line of a data stream. Exactly one component is set. A stream consists of a header, any number of keys, tables,
+ * One line of a data stream. Exactly one component is set. A stream consists of a header, any number of keys, prefixes,
  * leases or events, and finally a trailer or a problem. A stream without that last line is truncated.
  */
 @Json
 public record InspectLine(
         @Nullable InspectHeader header,
         @Nullable KeyView key,
-        @Nullable TableView table,
+        @Nullable PrefixSizeView prefixSize,
         @Nullable LeaseView lease,
         @Nullable EventView event,
         @Nullable InspectTrailer trailer,
@@ -26,8 +26,8 @@ public record InspectLine(
         return new InspectLine(null, key, null, null, null, null, null);
     }
 
-    public static InspectLine of(TableView table) {
-        return new InspectLine(null, null, table, null, null, null, null);
+    public static InspectLine of(PrefixSizeView prefixSize) {
+        return new InspectLine(null, null, prefixSize, null, null, null, null);
     }
 
     public static InspectLine of(LeaseView lease) {
@@ -82,16 +82,16 @@ public record InspectLine(
      * @param depth the number of levels below the requested prefix
      * @param keys the number of keys
      * @param bytes the total size of the keys and values
-     * @param mergedTables the number of small tables merged into this entry, or null for a single table
+     * @param mergedPrefixes the number of small prefixes merged into this entry, or null for a single prefix
      */
     @Json
-    public record TableView(
+    public record PrefixSizeView(
             String prefix,
             int depth,
             long keys,
             long bytes,
             long maxModRevision,
-            @Nullable Long mergedTables) {}
+            @Nullable Long mergedPrefixes) {}
 
     /**
      * A lease.
@@ -125,7 +125,7 @@ public record InspectLine(
     /**
      * The last line of a complete data stream.
      *
-     * @param count the number of keys, tables, leases or events sent
+     * @param count the number of keys, prefixes, leases or events sent
      */
     @Json
     public record InspectTrailer(long count) {}

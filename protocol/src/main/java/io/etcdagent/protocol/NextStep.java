@@ -11,6 +11,11 @@ import io.avaje.jsonb.Json;
 @Json
 public record NextStep(String purpose, String command) {
 
+    /** Returns the step that diagnoses the local member. */
+    public static NextStep diagnose() {
+        return new NextStep("To find the cause", "etcd-agentctl diagnose");
+    }
+
     /** Returns the step as one line, such as {@code To find the cause: etcd-agentctl diagnose}. */
     public String text() {
         return purpose + ": " + command;

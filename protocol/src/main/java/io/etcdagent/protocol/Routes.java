@@ -34,7 +34,7 @@ public final class Routes {
     public static final String METRICS = "/metrics";
 
     public static final String KEYS = "/v1/keys";
-    public static final String TABLES = "/v1/tables";
+    public static final String PREFIXES = "/v1/prefixes";
     public static final String LEASES = "/v1/leases";
     public static final String USERS = "/v1/users";
     public static final String ROLES = "/v1/roles";

@@ -86,14 +86,14 @@ final class DataCommands {
     }
 
     @Command(
-            name = "tables",
+            name = "prefixes",
             description = {
-                "Show the size of each table (key prefix), largest first",
+                "Show the space used by each key prefix, largest first",
                 "Old revisions are not counted. The IN USE column of 'etcd-agentctl members' includes them, and DB SIZE also"
                         + " includes free pages. To reclaim the space, run 'etcdctl compact', then 'etcd-agentctl defragment'."
             },
-            footer = {"  etcd-agentctl tables", "  etcd-agentctl tables --depth 3 /registry/"})
-    static final class TablesCommand implements Subcommand {
+            footer = {"  etcd-agentctl prefixes", "  etcd-agentctl prefixes --depth 3 /registry/"})
+    static final class PrefixesCommand implements Subcommand {
 
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
@@ -112,9 +112,9 @@ final class DataCommands {
             byte[] prefixBytes = prefix.bytes();
             DataQuery query = DataQuery.all().prefix(prefixBytes).depth(depth.levels());
             return new KeyPrinter(ctl)
-                    .printTables(
+                    .printPrefixes(
                             KeySource.fromAgent(
-                                    ctl.agent().tables(consistency.applyTo(revision.applyTo(query)), IDLE_TIMEOUT)),
+                                    ctl.agent().prefixes(consistency.applyTo(revision.applyTo(query)), IDLE_TIMEOUT)),
                             prefixBytes);
         }
     }

@@ -20,7 +20,7 @@ import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
-import io.etcdagent.protocol.InspectLine.TableView;
+import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.ShellWords;
@@ -48,7 +48,7 @@ import picocli.CommandLine.ScopeType;
 
 @Command(
         name = "db",
-        synopsisSubcommandLabel = "tables|keys|get|leases|members|meta|check",
+        synopsisSubcommandLabel = "prefixes|keys|get|leases|members|meta|check",
         scope = ScopeType.INHERIT,
         description = {
             "Read or check a database file without etcd",
@@ -81,7 +81,7 @@ final class DbCommand {
     static CommandLine commandLine() {
         DbCommand db = new DbCommand();
         return new CommandLine(db)
-                .addSubcommand(db.new DbTablesCommand())
+                .addSubcommand(db.new DbPrefixesCommand())
                 .addSubcommand(db.new DbKeysCommand())
                 .addSubcommand(db.new DbGetCommand())
                 .addSubcommand(db.new DbLeasesCommand())
@@ -91,10 +91,10 @@ final class DbCommand {
     }
 
     @Command(
-            name = "tables",
-            description = "Show the size of each table (key prefix), largest first",
-            footer = "  etcd-agentctl db tables --depth 3 --file /var/lib/etcd/member/snap/db")
-    final class DbTablesCommand implements Subcommand {
+            name = "prefixes",
+            description = "Show the space used by each key prefix, largest first",
+            footer = "  etcd-agentctl db prefixes --depth 3 --file /var/lib/etcd/member/snap/db")
+    final class DbPrefixesCommand implements Subcommand {
 
         @Mixin
         private final DataCommands.PrefixParameter prefix = new DataCommands.PrefixParameter();
@@ -116,14 +116,14 @@ final class DbCommand {
                         sizes.add(key.name(), (long) key.name().length + key.valueSize(), key.modRevision());
                     }
                 }
-                List<PrefixSizes.Size> tables = sizes.finish();
+                List<PrefixSizes.Size> prefixes = sizes.finish();
                 ExitCode code = new KeyPrinter(ctl)
-                        .printTables(
+                        .printPrefixes(
                                 toKeySource(
-                                        result.revision(), tables.stream().map(DbCommand::toTableLine), corruptions),
+                                        result.revision(), prefixes.stream().map(DbCommand::toPrefixLine), corruptions),
                                 prefixBytes);
                 if (!ctl.isJson()) {
-                    describeOldRevisions(result, tables.get(0).bytes()).forEach(ctl.terminal()::printError);
+                    describeOldRevisions(result, prefixes.get(0).bytes()).forEach(ctl.terminal()::printError);
                 }
                 return code;
             });
@@ -402,8 +402,8 @@ final class DbCommand {
         return LockTable.system().isLocked(file);
     }
 
-    private static InspectLine toTableLine(PrefixSizes.Size size) {
-        return InspectLine.of(new TableView(
+    private static InspectLine toPrefixLine(PrefixSizes.Size size) {
+        return InspectLine.of(new PrefixSizeView(
                 encodeBase64(size.prefix()),
                 size.depth(),
                 size.keys(),

@@ -15,7 +15,7 @@ import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
-import io.etcdagent.protocol.InspectLine.TableView;
+import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
@@ -147,11 +147,11 @@ final class KeyPrinter {
     }
 
     /** Prints the sizes of prefixes as a tree. */
-    ExitCode printTables(KeySource source, byte[] prefix) throws AgentException, CommandException {
+    ExitCode printPrefixes(KeySource source, byte[] prefix) throws AgentException, CommandException {
         Table table = new Table("KEYS", "BYTES", "MODIFIED", "PREFIX");
         long[] keyCount = {0};
         print(source, line -> {
-            TableView view = line.table();
+            PrefixSizeView view = line.prefixSize();
             if (view != null) {
                 keyCount[0] += view.keys();
                 table.addRow(
@@ -170,10 +170,10 @@ final class KeyPrinter {
         return ExitCode.OK;
     }
 
-    private static String formatPrefix(TableView table) {
-        String prefix = formatKey(table.prefix());
-        String name = table.depth() == 0 && prefix.isEmpty() ? "(all keys)" : prefix;
-        return table.mergedTables() == null ? name : table.mergedTables() + " smaller prefixes in " + name;
+    private static String formatPrefix(PrefixSizeView size) {
+        String prefix = formatKey(size.prefix());
+        String name = size.depth() == 0 && prefix.isEmpty() ? "(all keys)" : prefix;
+        return size.mergedPrefixes() == null ? name : size.mergedPrefixes() + " smaller prefixes in " + name;
     }
 
     /** Prints a limited number of leases with their keys, followed by the totals. */

@@ -117,7 +117,7 @@ public final class Main {
         commands.put("reboot-lock", OperationCommands.RebootLockCommand::commandLine);
         commands.put("keys", DataCommands.KeysCommand::new);
         commands.put("get", DataCommands.GetCommand::new);
-        commands.put("tables", DataCommands.TablesCommand::new);
+        commands.put("prefixes", DataCommands.PrefixesCommand::new);
         commands.put("watch", WatchCommand::new);
         commands.put("leases", DataCommands.LeasesCommand::new);
         commands.put("users", AuthCommands.UsersCommand::new);

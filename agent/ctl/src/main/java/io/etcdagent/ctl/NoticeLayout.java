@@ -37,7 +37,7 @@ final class NoticeLayout {
         return format(notice, color, formatFailedGates(gates), gates);
     }
 
-    /** Formats a notice with the result of every gate, as for a dry run. */
+    /** Formats a notice with both passed and failed gates, as for a dry run. */
     static List<String> formatWithAllGates(Notice notice, Color color, List<GateView> gates) {
         return format(notice, color, formatAllGates(gates), gates);
     }
@@ -61,7 +61,7 @@ final class NoticeLayout {
                 false);
     }
 
-    /** Formats all gates, each with its status. */
+    /** Formats passed and failed gates with their status, omitting those that fail only because of another. */
     static List<String> formatAllGates(List<GateView> gates) {
         return formatGateTable(gates, true);
     }

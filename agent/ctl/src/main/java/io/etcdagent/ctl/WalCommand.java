@@ -115,7 +115,7 @@ final class WalCommand {
                 lines.add("Do not modify these files.");
                 lines.addAll(NoticeLayout.formatNextSteps(List.of(
                         new NextStep("To look for disk errors", "dmesg -T | tail -50"),
-                        new NextStep("To find the cause", "etcd-agentctl diagnose"),
+                        NextStep.diagnose(),
                         new NextStep("To preview replacing the member", "etcd-agentctl recover --dry-run"))));
             } else if (wal.corruptions().stream()
                     .anyMatch(corruption -> corruption.etcdAction() == EtcdAction.TRUNCATE)) {

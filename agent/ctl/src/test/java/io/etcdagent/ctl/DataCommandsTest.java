@@ -12,7 +12,7 @@ import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
-import io.etcdagent.protocol.InspectLine.TableView;
+import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.util.List;
@@ -58,20 +58,20 @@ final class DataCommandsTest extends CtlFixture {
     }
 
     @Test
-    void tables_incompleteResponse_printsNoTable() throws IOException {
-        startAgent(truncatedLines(HEADER, InspectLine.of(new TableView("", 0, 12, 3000, 40, null))));
+    void prefixes_incompleteResponse_printsNoTable() throws IOException {
+        startAgent(truncatedLines(HEADER, InspectLine.of(new PrefixSizeView("", 0, 12, 3000, 40, null))));
 
-        CtlResult result = ctl("tables");
+        CtlResult result = ctl("prefixes");
 
         assertEquals(6, result.exitCode());
         assertEquals("", result.out());
     }
 
     @Test
-    void tables_mergedPrefixes_areCounted() throws IOException {
-        startAgent(lines(HEADER, InspectLine.of(new TableView("L2E=", 2, 10, 2048, 0, 7L)), TRAILER));
+    void prefixes_mergedPrefixes_areCounted() throws IOException {
+        startAgent(lines(HEADER, InspectLine.of(new PrefixSizeView("L2E=", 2, 10, 2048, 0, 7L)), TRAILER));
 
-        assertEquals(0, assertOutContains(". . 7 smaller prefixes in /a\n", ctl("tables")));
+        assertEquals(0, assertOutContains(". . 7 smaller prefixes in /a\n", ctl("prefixes")));
     }
 
     @Test

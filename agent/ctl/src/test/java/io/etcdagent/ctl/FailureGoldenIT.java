@@ -112,7 +112,7 @@ final class FailureGoldenIT {
             cluster.comment("Only etcd-1 is running.");
             // These commands wait for timeouts. The agent serves up to three data reads at a time.
             cluster.runConcurrently(
-                    survivor, "health", "health -o classic", "lock", "alarms list", "keys", "tables", "leases");
+                    survivor, "health", "health -o classic", "lock", "alarms list", "keys", "prefixes", "leases");
             cluster.runConcurrently(
                     survivor,
                     "rollout status",

@@ -48,8 +48,8 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "get /app/large --full");
             cluster.run(node, "get /none");
             cluster.run(node, "get /none -o json");
-            cluster.run(node, "tables /app/");
-            cluster.run(node, "tables /none/");
+            cluster.run(node, "prefixes /app/");
+            cluster.run(node, "prefixes /none/");
             cluster.run(node, "leases");
             cluster.run(node, "users");
             cluster.run(node, "roles");

@@ -62,7 +62,7 @@ final class UsageGoldenTest extends CtlFixture {
             "get ''",
             "get /a --raw -o json",
             "keys --rev 0",
-            "tables --depth 33",
+            "prefixes --depth 33",
             "snapshot DIR/none/x",
             "snapshot DIR",
             "snapshot DIR/etcd.db/x",

@@ -202,8 +202,8 @@ public final class AgentClient {
     }
 
     /** Lists the key count and size per prefix, largest first. */
-    public DataStream tables(DataQuery query, Duration idleTimeout) throws AgentException {
-        return data(Routes.TABLES + query, idleTimeout);
+    public DataStream prefixes(DataQuery query, Duration idleTimeout) throws AgentException {
+        return data(Routes.PREFIXES + query, idleTimeout);
     }
 
     public DataStream leases(DataQuery query, Duration idleTimeout) throws AgentException {

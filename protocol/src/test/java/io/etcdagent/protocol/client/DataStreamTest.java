@@ -87,9 +87,9 @@ class DataStreamTest {
     }
 
     @Test
-    void tables_missingHeader_throwsProtocolException() throws Exception {
+    void prefixes_missingHeader_throwsProtocolException() throws Exception {
         try (FakeAgent agent = agent(FakeAgent.lines(KEY, TRAILER))) {
-            assertThrows(AgentProtocolException.class, () -> client().tables(DataQuery.all(), TIMEOUT));
+            assertThrows(AgentProtocolException.class, () -> client().prefixes(DataQuery.all(), TIMEOUT));
             assertEquals(1, agent.requests().size());
         }
     }

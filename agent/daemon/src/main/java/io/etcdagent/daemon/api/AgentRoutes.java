@@ -3,9 +3,9 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.data.DataReader.KeyQuery;
 import io.etcdagent.daemon.data.DataReader.KeysQuery;
 import io.etcdagent.daemon.data.DataReader.LeasesQuery;
+import io.etcdagent.daemon.data.DataReader.PrefixesQuery;
 import io.etcdagent.daemon.data.DataReader.Query;
 import io.etcdagent.daemon.data.DataReader.SnapshotQuery;
-import io.etcdagent.daemon.data.DataReader.TablesQuery;
 import io.etcdagent.daemon.data.DataReader.WatchQuery;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.ProblemType;
@@ -104,7 +104,7 @@ public final class AgentRoutes {
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, this::keys),
                 data(Routes.KEYS + "/{key}", this::key),
-                data(Routes.TABLES, this::tables),
+                data(Routes.PREFIXES, this::prefixes),
                 data(Routes.LEASES, this::leases),
                 data(Routes.WATCH, this::watch),
                 get(Routes.USERS, Role.INSPECT, request -> agent.data().users()),
@@ -263,8 +263,8 @@ public final class AgentRoutes {
                 valueBytes(request, Integer.MAX_VALUE)));
     }
 
-    private Response tables(Request request) throws ApiException {
-        return jsonLines(new TablesQuery(
+    private Response prefixes(Request request) throws ApiException {
+        return jsonLines(new PrefixesQuery(
                 request.bytesParameter("prefix"),
                 (int) request.longParameter("depth", DEFAULT_DEPTH, MAX_DEPTH),
                 revision(request),

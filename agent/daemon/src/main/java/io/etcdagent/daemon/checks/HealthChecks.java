@@ -188,11 +188,10 @@ public record HealthChecks(
                 .orElseThrow(() -> new NoResultException("the local member did not report its database size"));
         double usedPercent = 100.0 * size / quota.getAsLong();
         // Inspect the file rather than the live keys, because old revisions often take up most of the space.
-        String tablesCommand = node.disks().stream()
+        String prefixesCommand = node.disks().stream()
                 .findFirst()
-                .map(disk -> "etcd-agentctl db tables --file "
-                        + ShellWords.quote(MemberFiles.databaseFile(disk.directory())))
-                .orElse("etcd-agentctl tables");
+                .map(disk -> "etcd-agentctl db prefixes --file " + ShellWords.quote( MemberFiles.databaseFile(disk.directory())))
+                .orElse("etcd-agentctl prefixes");
         return evaluate(
                 Check.QUOTA_USAGE,
                 usedPercent,
@@ -200,7 +199,7 @@ public record HealthChecks(
                 "Database size is " + FileSize.format(size) + " of a " + FileSize.format(quota.getAsLong()) + " quota ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
                         + ").",
-                "Find the largest keys: " + tablesCommand
+                "Find the largest keys: " + prefixesCommand
                         + ". Compact old revisions (etcdctl compact REVISION), then reclaim the space with"
                         + " 'etcd-agentctl defragment --cluster'. Alternatively, increase --quota-backend-bytes on all members");
     }

@@ -17,7 +17,7 @@ import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.LeaseView;
-import io.etcdagent.protocol.InspectLine.TableView;
+import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;
 import java.io.IOException;
@@ -49,7 +49,7 @@ public final class DataReader {
     private static final int MAX_WATCHES = 2;
 
     /** The memory budget for the per-prefix statistics ("tables"). Beyond it, the smallest prefixes are merged. */
-    private static final long MAX_TABLES_BYTES = 2 << 20;
+    private static final long MAX_PREFIX_BYTES = 2 << 20;
 
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
@@ -93,7 +93,7 @@ public final class DataReader {
      * @param depth the number of levels below the prefix
      */
     @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
-    public record TablesQuery(byte[] prefix, int depth, long revision, boolean stale) implements Query {}
+    public record PrefixesQuery(byte[] prefix, int depth, long revision, boolean stale) implements Query {}
 
     /**
      * Lists all leases.
@@ -166,8 +166,8 @@ public final class DataReader {
             keys(keys, output);
         } else if (query instanceof KeyQuery key) {
             key(key, output);
-        } else if (query instanceof TablesQuery tables) {
-            tables(tables, output);
+        } else if (query instanceof PrefixesQuery prefixes) {
+            prefixes(prefixes, output);
         } else if (query instanceof LeasesQuery leases) {
             leases(leases.stale(), output);
         } else if (query instanceof WatchQuery watch) {
@@ -194,23 +194,23 @@ public final class DataReader {
     }
 
     /** Writes the statistics of each prefix, largest first, each followed by those of its child prefixes. */
-    void tables(TablesQuery query, Output output)
+    void prefixes(PrefixesQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (scanner, lines) -> {
-            PrefixSizes prefixSizes = new PrefixSizes(query.prefix(), query.depth(), MAX_TABLES_BYTES);
+            PrefixSizes prefixSizes = new PrefixSizes(query.prefix(), query.depth(), MAX_PREFIX_BYTES);
             scanner.scan((key, hasValue) -> prefixSizes.add(
                     key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
-            List<PrefixSizes.Size> tables = prefixSizes.finish();
-            for (PrefixSizes.Size table : tables) {
-                lines.writeLine(InspectLine.of(new TableView(
-                        base64(table.prefix()),
-                        table.depth(),
-                        table.keys(),
-                        table.bytes(),
-                        table.latestRevision(),
-                        table.foldedCount() == 0 ? null : table.foldedCount())));
+            List<PrefixSizes.Size> prefixes = prefixSizes.finish();
+            for (PrefixSizes.Size prefixSize : prefixes) {
+                lines.writeLine(InspectLine.of(new PrefixSizeView(
+                        base64(prefixSize.prefix()),
+                        prefixSize.depth(),
+                        prefixSize.keys(),
+                        prefixSize.bytes(),
+                        prefixSize.latestRevision(),
+                        prefixSize.foldedCount() == 0 ? null : prefixSize.foldedCount())));
             }
-            return tables.size();
+            return prefixes.size();
         });
     }
 

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
@@ -36,7 +35,7 @@ public final class DiskSpaceGate {
     public static GateView checkLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
         Optional<MemberStatus> status = cluster.localId().flatMap(cluster::status);
         if (status.isEmpty()) {
-            return fail("The local member does not report its database size.", DIAGNOSE)
+            return fail("The local member does not report its database size.", NextStep.diagnose())
                     .toView(GateId.DISK_SPACE);
         }
         String label = cluster.label(status.get().memberId());

@@ -11,7 +11,6 @@ import java.util.stream.Collectors;
 final class GateMessages {
 
     static final NextStep CHECK_HEALTH = new NextStep("To check the members", "etcd-agentctl health");
-    static final NextStep DIAGNOSE = new NextStep("To find the cause", "etcd-agentctl diagnose");
     static final NextStep CHECK_CONFIG = new NextStep("To check the configuration", "etcd-agent --check-config");
     static final NextStep SHOW_ALARMS = new NextStep("To list the alarms", "etcd-agentctl alarms");
     static final NextStep SHOW_LOCK = new NextStep("To inspect the restart lock", "etcd-agentctl lock");

@@ -5,7 +5,6 @@ import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
-import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
 import static io.etcdagent.daemon.gates.GateMessages.UNLOCK;
 import static io.etcdagent.daemon.gates.GateMessages.labels;
 import static io.etcdagent.daemon.gates.GateResult.fail;
@@ -214,7 +213,7 @@ public final class RecoverGates {
             return fail(
                     label + " is alive and responds with applied index "
                             + status.get().raftAppliedIndex() + ".",
-                    DIAGNOSE,
+                    NextStep.diagnose(),
                     stop);
         }
         if (observation.unit().isEmpty()) {
@@ -227,7 +226,7 @@ public final class RecoverGates {
         if (liveness == Liveness.ALIVE) {
             String evidence = label + " does not respond to this agent, but a process is listening on its address.";
             return running
-                    ? fail(evidence, DIAGNOSE, stop)
+                    ? fail(evidence, NextStep.diagnose(), stop)
                     : fail(
                             evidence,
                             "The unit is down, so stop that process.",
@@ -238,7 +237,7 @@ public final class RecoverGates {
                 ? fail(
                         label + " does not respond, but its unit is " + unit.describe()
                                 + ". The member may still be starting or waiting for its peers.",
-                        DIAGNOSE,
+                        NextStep.diagnose(),
                         stop)
                 : pass(label + " is dead: it does not respond, and its unit is " + unit.describe() + ".");
     }
@@ -392,7 +391,7 @@ public final class RecoverGates {
         return fail(
                         ((FailureCause.Unknown) cause).description(),
                         "Use --override data-unusable only if you know that its data is lost.",
-                        DIAGNOSE)
+                        NextStep.diagnose())
                 .withRetry(RetryOption.override(GateId.DATA_UNUSABLE));
     }
 }

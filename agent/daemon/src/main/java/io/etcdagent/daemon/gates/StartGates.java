@@ -3,7 +3,6 @@ package io.etcdagent.daemon.gates;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_CATCH_UP;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
-import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
 import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
@@ -268,7 +267,7 @@ public final class StartGates {
     private GateResult dataNotBehind(ClusterView cluster) {
         String rollback = cluster.rolledBackMembers().get(memberId);
         if (rollback != null) {
-            return fail(rollback + ".", DIAGNOSE);
+            return fail(rollback + ".", NextStep.diagnose());
         }
         Optional<MemberStatus> status = cluster.status(memberId);
         if (status.isEmpty()) {
@@ -277,7 +276,7 @@ public final class StartGates {
         long appliedIndex = status.get().raftAppliedIndex();
         String evidence = "The applied index is " + appliedIndex + "; the commit index before the stop was "
                 + expectation.commitIndex() + ".";
-        return appliedIndex >= expectation.commitIndex() ? pass(evidence) : fail(evidence, DIAGNOSE);
+        return appliedIndex >= expectation.commitIndex() ? pass(evidence) : fail(evidence, NextStep.diagnose());
     }
 
     /** Passes once all other gates have passed without interruption for the settle time. */

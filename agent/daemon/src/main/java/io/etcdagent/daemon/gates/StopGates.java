@@ -6,7 +6,6 @@ import static io.etcdagent.daemon.gates.GateMessages.AWAIT_CATCH_UP;
 import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
-import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
 import static io.etcdagent.daemon.gates.GateMessages.ENDPOINT_STATUS_COMMAND;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_LOCK;
@@ -172,7 +171,10 @@ public final class StopGates {
         }
         MemberList list = cluster.members().orElseThrow();
         if (cluster.localId().isEmpty()) {
-            return fail("The local etcd has not responded yet, so its member ID is unknown.", CHECK_HEALTH, DIAGNOSE);
+            return fail(
+                    "The local etcd has not responded yet, so its member ID is unknown.",
+                    CHECK_HEALTH,
+                    NextStep.diagnose());
         }
         Optional<Member> local = cluster.localMember();
         if (local.isEmpty()) {
@@ -180,11 +182,11 @@ public final class StopGates {
                     "The local member " + cluster.localId().get().hex() + " is not in the member list of cluster "
                             + list.clusterId().hex() + ": " + labels(list.members()) + ".",
                     CHECK_HEALTH,
-                    DIAGNOSE);
+                    NextStep.diagnose());
         }
         List<MemberStatus> statuses = cluster.statuses().toList();
         if (statuses.isEmpty()) {
-            return fail("No member responded.", CHECK_HEALTH, DIAGNOSE);
+            return fail("No member responded.", CHECK_HEALTH, NextStep.diagnose());
         }
         List<MemberStatus> mismatches = statuses.stream()
                 .filter(status -> !status.clusterId().equals(list.clusterId()))
@@ -219,14 +221,15 @@ public final class StopGates {
             return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe(), mismatch.remedy(unit)));
         }
         if (cluster.members().isEmpty()) {
-            return Optional.of(fail("No member returned a member list, and none is cached.", CHECK_HEALTH, DIAGNOSE));
+            return Optional.of(
+                    fail("No member returned a member list, and none is cached.", CHECK_HEALTH, NextStep.diagnose()));
         }
         if (cluster.isListStale()) {
             return Optional.of(fail(
                     "The cluster has no quorum; it last had one "
                             + cluster.listAge().toSeconds() + " s ago.",
                     CHECK_HEALTH,
-                    DIAGNOSE));
+                    NextStep.diagnose()));
         }
         return Optional.empty();
     }

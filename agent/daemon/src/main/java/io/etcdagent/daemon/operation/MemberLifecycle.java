@@ -8,6 +8,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -138,7 +139,7 @@ public final class MemberLifecycle {
                     .withDetails(diagnose())
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
-                    .withNext(NextCommands.DIAGNOSE)
+                    .withNext(NextStep.diagnose())
                     .withNext("To take over manually", "systemctl stop etcd-agent etcd-agent-rescue.timer");
             return OperationResult.unfinished(notice).withGates(failedGates);
         }

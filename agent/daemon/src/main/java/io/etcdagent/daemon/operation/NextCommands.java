@@ -8,7 +8,6 @@ final class NextCommands {
     static final NextStep START = new NextStep("To start the member", "etcd-agentctl start");
     static final NextStep RELEASE_REBOOT_LOCK =
             new NextStep("To cancel the reboot", "etcd-agentctl reboot-lock release");
-    static final NextStep DIAGNOSE = new NextStep("To find the cause", "etcd-agentctl diagnose");
     static final NextStep STATUS = new NextStep("To check the progress", "etcd-agentctl status");
     static final NextStep LIST_OPERATIONS = new NextStep("To list the operations", "etcd-agentctl operations");
     static final NextStep AGENT_LOG = new NextStep("To read the agent's log", "journalctl -u etcd-agent");

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
@@ -201,7 +202,7 @@ public final class OperationHistory implements AutoCloseable {
                     checkpoint.isRunning()
                             ? pending.notice()
                             : Notice.of(label + " came back with different peers or older data.")
-                                    .withNext(NextCommands.DIAGNOSE));
+                                    .withNext(NextStep.diagnose()));
         }
         String interruption =
                 "The agent was restarted in phase " + checkpoint.phase().wireName();

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -216,7 +217,7 @@ public final class Operations implements AutoCloseable {
         LocalNode node = procedures.get(kind).localNode().orElse(null);
         if (node == null) {
             throw new RequestRefusedException(
-                    Reason.NOT_READY, new PendingWork.MemberUnknown().notice().withNext(NextCommands.DIAGNOSE));
+                    Reason.NOT_READY, new PendingWork.MemberUnknown().notice().withNext(NextStep.diagnose()));
         }
         refuseIfBusy(kind);
         boolean memberUnavailable =

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -364,8 +365,8 @@ final class RolloutWorker {
                     .withNext("To see the hook's output", "journalctl -u 'etcd-agent-hook@*'");
             report(rollout, localMember, RolloutMemberState.FAILED, notice);
         } else if (restart.isPresent() && hasFailedVerification()) {
-            Notice notice = Notice.of(label + " was restarted but failed verification.")
-                    .withNext("To find the cause", "etcd-agentctl diagnose");
+            Notice notice =
+                    Notice.of(label + " was restarted but failed verification.").withNext(NextStep.diagnose());
             report(rollout, localMember, RolloutMemberState.FAILED, notice);
         } else if (restart.isPresent()) {
             report(

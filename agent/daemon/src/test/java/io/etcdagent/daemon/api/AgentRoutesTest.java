@@ -169,7 +169,7 @@ class AgentRoutesTest {
         assertEquals(200, server.curl(HOST + "/v1/watch?prefix=%2Fa").status());
         assertArrayEquals(new byte[] {'/', 'a'}, ((WatchQuery) api.queries.take()).prefix());
 
-        for (String target : List.of("keys?consistency=x", "keys?keysOnly=true&valueBytes=1", "tables?depth=33")) {
+        for (String target : List.of("keys?consistency=x", "keys?keysOnly=true&valueBytes=1", "prefixes?depth=33")) {
             assertProblem(server.curl(HOST + "/v1/" + target), ProblemType.BAD_REQUEST);
         }
         assertTrue(api.queries.isEmpty());

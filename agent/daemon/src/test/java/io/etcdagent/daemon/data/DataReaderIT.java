@@ -11,7 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.data.DataReader.KeyQuery;
 import io.etcdagent.daemon.data.DataReader.KeysQuery;
-import io.etcdagent.daemon.data.DataReader.TablesQuery;
+import io.etcdagent.daemon.data.DataReader.PrefixesQuery;
 import io.etcdagent.daemon.data.DataReader.TooManyReadsException;
 import io.etcdagent.daemon.data.DataReader.WatchQuery;
 import io.etcdagent.daemon.data.PagePlanner.PageSizes;
@@ -24,7 +24,7 @@ import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
-import io.etcdagent.protocol.InspectLine.TableView;
+import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.KeyWriter;
@@ -272,32 +272,32 @@ class DataReaderIT {
     }
 
     @Test
-    void tables_sumKeyAndValueSizes() throws Exception {
+    void prefixes_sumKeyAndValueSizes() throws Exception {
         writer.put("/t/a/1", "xx")
                 .put("/t/a/2", "yyyy")
                 .put("/t/b/c/1", "z".repeat(100))
                 .put("/t/d", "");
         long revision = writer.flush();
         RecordingOutput output = new RecordingOutput();
-        reader(pageSize(2)).tables(new TablesQuery("/t/".getBytes(UTF_8), 2, 0, false), output);
+        reader(pageSize(2)).prefixes(new PrefixesQuery("/t/".getBytes(UTF_8), 2, 0, false), output);
 
-        List<TableView> tables = new ArrayList<>();
+        List<PrefixSizeView> prefixes = new ArrayList<>();
         output.lines().forEach(line -> {
-            if (line.table() != null) {
-                tables.add(line.table());
+            if (line.prefixSize() != null) {
+                prefixes.add(line.prefixSize());
             }
         });
         assertEquals(
                 List.of(
-                        table("/t/", 0, 4, 6 + 2 + 6 + 4 + 8 + 100 + 4, revision),
-                        table("/t/b/", 1, 1, 108, revision),
-                        table("/t/b/c/", 2, 1, 108, revision),
-                        table("/t/a/", 1, 2, 18, revision)),
-                tables);
+                        prefixSize("/t/", 0, 4, 6 + 2 + 6 + 4 + 8 + 100 + 4, revision),
+                        prefixSize("/t/b/", 1, 1, 108, revision),
+                        prefixSize("/t/b/c/", 2, 1, 108, revision),
+                        prefixSize("/t/a/", 1, 2, 18, revision)),
+                prefixes);
     }
 
-    private static TableView table(String prefix, int depth, long keys, long bytes, long maxModRevision) {
-        return new TableView(
+    private static PrefixSizeView prefixSize(String prefix, int depth, long keys, long bytes, long maxModRevision) {
+        return new PrefixSizeView(
                 Base64.getEncoder().encodeToString(prefix.getBytes(UTF_8)), depth, keys, bytes, maxModRevision, null);
     }
 

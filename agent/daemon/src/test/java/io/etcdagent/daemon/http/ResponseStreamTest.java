@@ -187,7 +187,7 @@ class ResponseStreamTest {
         server.api.onQuery = output -> {
             throw ProblemType.UNAVAILABLE.toException("etcd is down");
         };
-        Curl.Result refused = server.curl("http://l/v1/tables");
+        Curl.Result refused = server.curl("http://l/v1/prefixes");
         assertEquals(503, refused.status());
         assertTrue(refused.body().contains("etcd is down"), refused.body());
 

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
@@ -117,7 +118,7 @@ final class DefragmentOperation extends Operation {
                     + lifecycle.verifyTimeout().toSeconds() + " s after its defragmentation.");
             return OperationResult.unfinished(withRequestError(notice, error)
                             .withDetail("Other restarts are blocked until it is healthy.")
-                            .withNext("To find the cause", "etcd-agentctl diagnose")
+                            .withNext(NextStep.diagnose())
                             .withNext(
                                     "If etcd was stopped manually",
                                     localEtcd.unit().manualCommands().start()))

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
@@ -116,7 +117,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
             return Optional.of(new PendingWork.MemberUnhealthy(
                     Notice.of("Rebuild " + checkpoint.operationId() + " is waiting for etcd to serve the new data.")
                             .withDetail(e.getMessage())
-                            .withNext("To find the cause", "etcd-agentctl diagnose")
+                            .withNext(NextStep.diagnose())
                             .withNext("To rebuild from other data", "etcd-agentctl rebuild --backup FILE")));
         }
     }
