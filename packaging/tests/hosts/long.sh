@@ -175,7 +175,7 @@ scenario_rollout_pauses_on_hanging_reboot() {
 }
 
 shorten_hook_timeout() { restart_agent_with "$1" Environment=ETCD_AGENT_HOOK_TIMEOUT=40; }
-hook_result_is_unknown() { api "$1" /v1/rollouts/current | grep -q 'The result of hook reboot is unknown'; }
+hook_result_is_unknown() { api "$1" /v1/rollouts/current | grep -q "The result of hook 'reboot' is unknown"; }
 
 # unattended-upgrades can reboot several hosts at the same time. The second host must wait while the first is down.
 scenario_reboot_lock_serializes_reboots() {

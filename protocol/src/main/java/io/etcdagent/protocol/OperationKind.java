@@ -63,7 +63,7 @@ public enum OperationKind implements WireEnum {
             case DEFRAGMENT -> "Defragmentation";
             case RECOVER -> "Recovery";
             case REBUILD -> "Rebuild";
-            case CLEAR_ALARM -> "Alarm clearing";
+            case CLEAR_ALARM -> "Request to clear the alarm";
             case JOIN -> "Join";
             case LEAVE -> "Leave";
             case REMOVE -> "Removal";

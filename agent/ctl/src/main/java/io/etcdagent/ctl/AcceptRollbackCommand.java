@@ -13,7 +13,7 @@ import picocli.CommandLine.Option;
 @Command(
         name = "accept-rollback",
         description = {
-            "Accept a restore that was done without the agent",
+            "Accept a restore that was performed without the agent",
             "After a snapshot or a disk image is restored, the agents report lost writes, rolled-back members or a"
                     + " cluster ID mismatch, and refuse all restarts. Run this once on any restored member to"
                     + " continue with the restored data. The command compares the members' data, which may need a"
@@ -40,7 +40,7 @@ final class AcceptRollbackCommand implements Subcommand {
     private static List<String> format(AcceptedRollback result) {
         Notice notice = Notice.of("Accepted the current data of cluster " + result.clusterId() + " at revision "
                         + result.revision() + ".")
-                .withDetail("The other agents will pick this up within seconds.");
+                .withDetail("This takes effect on the other agents within seconds.");
         if (result.abortedRollout() != null) {
             notice = notice.withDetail("Rollout " + result.abortedRollout() + " was aborted.");
         }

@@ -98,7 +98,8 @@ class AlarmsCommand implements Subcommand {
                     ? runner.run(request)
                     : runner.runIfConfirmed(
                             request,
-                            plan -> "Current values are kept. Discard old revisions and defragment all members?");
+                            plan ->
+                                    "Current values are kept. Permanently delete old revisions and defragment all members?");
         }
     }
 }

@@ -27,7 +27,7 @@ import picocli.CommandLine.Command;
         description = {
             "List, create or verify this node's backups",
             "If ETCD_AGENT_BACKUP_INTERVAL is set, one node creates a backup per interval (see BACKUPS in"
-                    + " etcd-agent(8)). To restore a backup, use etcd-agentctl rebuild."
+                    + " etcd-agent(8)). To restore a backup, use 'etcd-agentctl rebuild'."
         },
         footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
 class BackupCommand implements Subcommand {

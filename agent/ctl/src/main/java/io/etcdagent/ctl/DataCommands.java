@@ -89,6 +89,7 @@ final class DataCommands {
             name = "prefixes",
             description = {
                 "Show the space used by each key prefix, largest first",
+                "In etcd, key prefixes are the closest equivalent to tables.",
                 "Old revisions are not counted. The IN USE column of 'etcd-agentctl members' includes them, and DB SIZE also"
                         + " includes free pages. To reclaim the space, run 'etcdctl compact', then 'etcd-agentctl defragment'."
             },
@@ -170,8 +171,8 @@ final class DataCommands {
         } catch (IllegalArgumentException e) {
             throw new CommandException(
                     ExitCode.USAGE,
-                    Notice.of(
-                            "Invalid escape sequence in " + text + ". Write a backslash as \\\\ and a byte as \\xNN."),
+                    Notice.of("Invalid escape sequence in '" + text
+                            + "'. Write a backslash as \\\\ and a byte as \\xNN."),
                     e);
         }
     }

@@ -267,7 +267,7 @@ final class DbCommand {
 
     @Command(
             name = "meta",
-            description = "Show the revision, raft index and other metadata",
+            description = "Show the revision, Raft index and other metadata",
             footer = "  etcd-agentctl db meta --file /var/lib/etcd/member/snap/db")
     final class DbMetaCommand implements Subcommand {
 
@@ -284,7 +284,7 @@ final class DbCommand {
             lines.add("  compacted       "
                     + (info.compacted() == 0 ? "never" : "before " + info.compacted())
                     + (info.compactionFinished() ? "" : ", in progress"));
-            lines.add("  raft index      "
+            lines.add("  Raft index      "
                     + (info.consistentIndex().isEmpty()
                             ? NOT_RECORDED
                             : Long.toUnsignedString(info.consistentIndex().getAsLong()))
@@ -322,18 +322,19 @@ final class DbCommand {
         }
 
         private static List<String> format(BoltCheck.CheckResult result) {
-            String pages = result.usedPages() + " pages in use, " + result.freePages() + " free; " + result.buckets()
-                    + " buckets, " + result.entries() + " entries";
+            String pages = result.usedPages() + " used pages, " + result.freePages() + " free pages, "
+                    + result.buckets() + " buckets and " + result.entries() + " entries";
             if (result.valid()) {
                 String checksum = result.checksumValid().isEmpty() ? "" : ", and its checksum matches";
                 return NoticeLayout.format(
-                        Notice.of(result.file() + " is intact" + checksum + ".").withDetail(pages), Color.GREEN);
+                        Notice.of(result.file() + " is intact" + checksum + ".").withDetail("The file has " + pages),
+                        Color.GREEN);
             }
             Notice notice = Notice.of(result.file() + " is corrupt (" + result.corruptionCount()
                             + (result.corruptionCount() == 1 ? " error)." : " errors).")
                             + " Do not start etcd with this file or restore from it.")
                     .withDetails(formatCorruptions(result.corruptions(), result.corruptionCount()))
-                    .withDetail("Readable: " + pages)
+                    .withDetail("The readable part has " + pages)
                     .withNext("If this is a member's database file", "etcd-agentctl recover --dry-run")
                     .withNext("If this is a copy or a snapshot, save a new one", "etcd-agentctl snapshot FILE");
             return NoticeLayout.format(notice, Color.RED);

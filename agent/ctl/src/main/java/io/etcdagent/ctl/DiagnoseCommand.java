@@ -69,12 +69,13 @@ final class DiagnoseCommand implements Subcommand {
         }
         addLabeled("  Details:  ", finding.reasons(), lines);
         lines.add("  Caution:  " + finding.avoid());
-        lines.add("  Recovery: "
-                + switch (finding.recovery()) {
-                    case RECOMMENDED -> "Replace the member to fix this.";
-                    case NOT_RECOMMENDED -> "Not recommended. Replacing the member would not fix this.";
-                    case OPERATOR_DECISION -> "Replacing the member may fix this, depending on the cause.";
-                });
+        List<String> recoveryAdvice = switch (finding.recovery()) {
+            // A recommended recovery is one of the next steps.
+            case RECOMMENDED -> List.of();
+            case NOT_RECOMMENDED -> List.of("Replacing the member would not help.");
+            case OPERATOR_DECISION -> List.of("Replacing the member may help, depending on the cause.");
+        };
+        addLabeled("  Recovery: ", recoveryAdvice, lines);
         addLabeled("  Next:     ", finding.nextSteps(), lines);
     }
 

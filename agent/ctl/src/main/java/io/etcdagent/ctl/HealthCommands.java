@@ -51,7 +51,7 @@ final class HealthCommands {
                 "Show the health of the cluster and this node",
                 "Works without quorum. The first line reports the worst finding. The exit status is 0 if healthy, 5"
                         + " if degraded, and 4 without quorum. Warnings do not affect it. -o classic prints the"
-                        + " format of etcdctl cluster-health. To change the warning thresholds, see"
+                        + " format of 'etcdctl cluster-health'. To change the warning thresholds, see"
                         + " ETCD_AGENT_WARN_* in etcd-agent(8)."
             },
             footer = {"  etcd-agentctl health", "  etcd-agentctl health --detail"})
@@ -91,10 +91,10 @@ final class HealthCommands {
             name = "members",
             description = {
                 "List the members and their health",
-                "A member is rolled-back if its data has reverted to an earlier state, for example after a disk"
+                "A member is reported as rolled-back if its data has reverted to an earlier state, for example after a disk"
                         + " image was restored. It may have lost acknowledged writes. No other member is restarted"
-                        + " until you replace it: run diagnose and then recover on its host. If the restore was"
-                        + " intended, use accept-rollback."
+                        + " until you replace it by running 'diagnose' and then 'recover'"
+                        + " on its host. If the restore was intended, use 'accept-rollback'."
             },
             footer = {"  etcd-agentctl members", "  etcd-agentctl members -o json | jq -r '.members[].id'"})
     static final class MembersCommand implements Subcommand {
@@ -278,13 +278,17 @@ final class HealthCommands {
 
     private static String formatUnit(UnitView unit) {
         String result = unit.result();
-        return "Unit " + unit.name() + " is " + unit.activeState()
+        return "Unit " + formatActiveState(unit)
                 + (unit.subState().isEmpty() || unit.subState().equals(unit.activeState())
                         ? ""
                         : " (" + unit.subState() + ')')
                 + (result.isEmpty() || result.equals("success") ? "" : " (Result: " + result + ')')
                 + prefixed(" since ", unit.since())
                 + formatPid(unit);
+    }
+
+    private static String formatActiveState(UnitView unit) {
+        return unit.name() + (unit.activeState().equals("failed") ? " has " : " is ") + unit.activeState();
     }
 
     private static String formatPid(UnitView unit) {
@@ -301,7 +305,7 @@ final class HealthCommands {
             steps.add(new NextStep("On " + node.host() + ", run", "etcd-agentctl diagnose"));
         }
         if (rollout != null) {
-            steps.add(new NextStep("For details of the rollout", "etcd-agentctl rollout"));
+            steps.add(new NextStep("To see the rollout", "etcd-agentctl rollout"));
         }
         return NoticeLayout.formatNextSteps(steps);
     }

@@ -93,11 +93,11 @@ final class KeyPrinter {
         // Buffer the response, because it may turn out to be truncated.
         List<InspectLine> lines = new ArrayList<>();
         if (!print(source, lines::add)) {
-            Notice notice = Notice.of("Key " + KeyFormat.format(name) + " does not exist at revision "
+            Notice notice = Notice.of("Key '" + KeyFormat.format(name) + "' does not exist at revision "
                     + source.header().revision() + ".");
             if (deletedAt.isPresent()) {
-                notice = notice.withDetail("The key was deleted at revision " + deletedAt.getAsLong()
-                        + ". Add --history to see its changes.");
+                notice = notice.withDetail(
+                        "It was deleted at revision " + deletedAt.getAsLong() + ". Add --history to see its changes.");
             }
             return reportFailure(notice);
         }
@@ -218,10 +218,9 @@ final class KeyPrinter {
         String summary() {
             long total = withKeys + withoutKeys + unknown;
             boolean truncated = Math.max(unknown, Math.max(withKeys, withoutKeys)) > MAX_LEASES_SHOWN;
-            return total + (total == 1 ? " lease: " : " leases: ") + withKeys + " with keys, " + withoutKeys
-                    + " without keys"
-                    + (unknown == 0 ? "" : ", " + unknown + " unknown")
-                    + (truncated ? " (add -o json to list all)" : "");
+            return total + (total == 1 ? " lease (" : " leases (") + withKeys + " with keys, " + withoutKeys
+                    + " without" + (unknown == 0 ? "" : ", " + unknown + " unknown") + ")."
+                    + (truncated ? " Add -o json to list all of them." : "");
         }
     }
 
@@ -274,8 +273,9 @@ final class KeyPrinter {
     /** Reports an empty result explicitly, because a header without rows could be mistaken for truncated output. */
     private void reportNoKeys(byte[] prefix, KeySource source) {
         if (!ctl.isJson()) {
-            terminal.printError("No keys" + (prefix.length == 0 ? "" : " with prefix " + KeyFormat.format(prefix))
-                    + " at revision " + source.header().revision() + ".");
+            terminal.printError(
+                    "No keys" + (prefix.length == 0 ? "" : " with prefix '" + KeyFormat.format(prefix) + "'")
+                            + " at revision " + source.header().revision() + ".");
         }
     }
 

@@ -29,9 +29,9 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
     static KeySource fromAgent(DataStream response) {
         InspectHeader header = response.header();
         Optional<String> staleWarning = header.stale()
-                ? Optional.of("Warning: Read from member " + header.memberId()
+                ? Optional.of("Warning: The data may be stale (serializable read from member " + header.memberId()
                         + (header.revision() == 0 ? "" : " at revision " + header.revision())
-                        + " without quorum confirmation. The data may be stale.")
+                        + ").")
                 : Optional.empty();
         return new KeySource(header, staleWarning, response::next, response::close);
     }

@@ -50,7 +50,8 @@ final class LockCommands {
                 "Remove a stale disruption record (last resort)",
                 "A disruption record marks a member as down for maintenance. While it exists, no agent stops another"
                         + " member. The agent that created the record removes it once its member is healthy.",
-                "Without OPERATION, shows the record and how to remove it, and exits with 2 if one exists."
+                "Without OPERATION, shows the record and how to remove it. The exit status is then 2 if a record"
+                        + " exists."
             },
             footer = {
                 "  etcd-agentctl unlock",
@@ -61,7 +62,7 @@ final class LockCommands {
         @Parameters(
                 arity = "0..1",
                 paramLabel = "OPERATION",
-                description = "Operation ID, as shown by etcd-agentctl lock")
+                description = "Operation ID, as shown by 'etcd-agentctl lock'")
         private @Nullable String operation;
 
         @Mixin
@@ -70,7 +71,7 @@ final class LockCommands {
         @Option(
                 names = "--force",
                 description =
-                        "Remove another host's record. Use this only if that host is permanently lost: if its agent"
+                        "Remove another host's record. Use this only if that host is permanently lost. If its agent"
                                 + " is still running, two members could be down at the same time")
         private boolean force;
 
@@ -114,13 +115,13 @@ final class LockCommands {
             List<NextStep> steps = new ArrayList<>(releaseSteps(disruption));
             if (!disruption.kind().needsExplicitStart()) {
                 steps.add(new NextStep(
-                        "The record is removed once the member is healthy. To check, on " + host,
+                        "The record is removed once the member is healthy. To check, run on " + host,
                         "etcd-agentctl status"));
             }
             steps.add(new NextStep(
-                    "If the member is healthy but the record remains, on " + host, unlock + " --reason TEXT"));
+                    "If the member is healthy but the record remains, run on " + host, unlock + " --reason TEXT"));
             steps.add(new NextStep(
-                    "If " + host + " is permanently lost, on any node", unlock + " --force --reason TEXT"));
+                    "If " + host + " is permanently lost, run on any node", unlock + " --force --reason TEXT"));
             List<String> lines = new ArrayList<>(formatDisruption(disruption));
             lines.addAll(NoticeLayout.formatNextSteps(steps));
             return lines;
@@ -138,7 +139,7 @@ final class LockCommands {
         }
         int position = 1;
         for (HolderView waiter : lock.queue()) {
-            lines.add("  Waiting (" + position++ + "): " + describe(waiter));
+            lines.add("  Queue position " + position++ + ": " + describe(waiter));
         }
         lines.addAll(formatDisruption(lock));
         DisruptionView disruption = lock.disruption();
@@ -167,7 +168,7 @@ final class LockCommands {
                 disruption.phase() == Phase.HOOK ? "is stopped for maintenance" : "is being stopped for maintenance";
             case RESTART -> "is being restarted";
             case START -> "is being started";
-            case REBOOT_LOCK -> "may be down for a reboot";
+            case REBOOT_LOCK -> "holds the reboot lock";
             case RECOVER, REBUILD -> "is being replaced";
             case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not respond";
             case JOIN -> "is joining the cluster";
@@ -182,8 +183,13 @@ final class LockCommands {
         return List.of(
                 Color.YELLOW.apply(formatMember(disruption.memberName(), disruption.memberId())) + " on "
                         + disruption.host() + ' ' + state + " (since " + disruption.since() + phase + ")",
-                "  Operation " + disruption.operation() + ", fencing token " + Long.toUnsignedString(disruption.token())
-                        + ", requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason()));
+                formatOperation(disruption));
+    }
+
+    /** Formats the operation that wrote a disruption record, as an indented line. */
+    static String formatOperation(DisruptionView disruption) {
+        return "  Operation " + disruption.operation() + ", fencing token " + Long.toUnsignedString(disruption.token())
+                + ", requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason());
     }
 
     /** Returns the command that ends a stop or a reboot lock. Other disruptions end automatically. */
@@ -193,7 +199,7 @@ final class LockCommands {
                 List.of(new NextStep("To end the maintenance, run on " + disruption.host(), "etcd-agentctl start"));
             case REBOOT_LOCK ->
                 List.of(new NextStep(
-                        "To release the lock without a reboot, on " + disruption.host(),
+                        "To release the lock without a reboot, run on " + disruption.host(),
                         "etcd-agentctl reboot-lock release"));
             default -> List.of();
         };

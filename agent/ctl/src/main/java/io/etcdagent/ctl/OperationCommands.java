@@ -77,8 +77,8 @@ final class OperationCommands {
             description = {
                 "Restart the local member, or reboot its host",
                 "Waits for the restart lock, checks the gates, transfers leadership, restarts"
-                        + " etcd, and waits until the member is healthy. Meanwhile, etcd-agentctl health shows the"
-                        + " --reason on all nodes. Ctrl-C does not stop the restart; use cancel.",
+                        + " etcd, and waits until the member is healthy. Meanwhile, 'etcd-agentctl health' shows the reason on all"
+                        + " nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
                         + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
@@ -108,9 +108,8 @@ final class OperationCommands {
             name = "stop",
             description = {
                 "Stop the local member for maintenance",
-                "Until you run start, no agent stops another member, and etcd-agentctl health shows the --reason on"
-                        + " all nodes. If the host reboots, etcd may start automatically, but you must still run"
-                        + " start before another member can be restarted.",
+                "Until you run 'start', no agent stops another member, and 'etcd-agentctl health' shows the reason"
+                        + " on all nodes. If the host reboots, etcd may start automatically, but you must still run 'start' before another member can be restarted.",
                 "Before replacing the disk, run 'systemctl disable etcd', so that a reboot does not start etcd without"
                         + " its data. Enable it again afterwards.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up."
@@ -127,11 +126,12 @@ final class OperationCommands {
     @Command(
             name = "start",
             description = {
-                "Start the local member after a stop",
+                "Start the local member after maintenance",
                 "Waits until the member is healthy, and fails on timeout. No other member is restarted until this"
                         + " one is healthy.",
                 "Refused if the start is unsafe: the data is missing, force-new-cluster is set, or the etcd version"
-                        + " is incompatible with the cluster. If the data is lost, run recover instead, which also"
+                        + " is incompatible with the cluster. If the data is lost, run 'recover'"
+                        + " instead, which also"
                         + " ends the maintenance.",
                 "Gates that can be overridden: no-alarm, settled."
             },
@@ -153,7 +153,8 @@ final class OperationCommands {
             description = {
                 "Block restarts while an external tool reboots this host",
                 "Tools that reboot hosts can acquire this lock first, so that only one etcd host is down at a time."
-                        + " If you have no such tool, use restart --reboot or rolling-restart --reboot. To acquire"
+                        + " If you have no such tool, use 'restart --reboot' or"
+                        + " 'rolling-restart --reboot'. To acquire"
                         + " the lock on every reboot, see REBOOTS in etcd-agent(8)."
             },
             footer = "  etcd-agentctl reboot-lock acquire --reason 'new kernel' && systemctl reboot")
@@ -188,7 +189,7 @@ final class OperationCommands {
             name = "acquire",
             description = {
                 "Acquire the lock before rebooting this host",
-                "Waits for the restart lock and checks the gates, as restart does. etcd keeps running until the"
+                "Waits for the restart lock and checks the gates, as 'restart' does. etcd keeps running until the"
                         + " reboot stops it. The lock is released when the host is back and its member is healthy."
                         + " Until then, no other member is stopped.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
@@ -208,7 +209,7 @@ final class OperationCommands {
             return ctl.print(localDisruption.get(), disruption -> {
                 List<String> lines = new ArrayList<>();
                 lines.add(Color.GREEN.apply("This host already holds the reboot lock and can be rebooted now."));
-                lines.addAll(LockCommands.formatDisruption(disruption));
+                lines.add(LockCommands.formatOperation(disruption));
                 lines.addAll(NoticeLayout.formatNextSteps(LockCommands.releaseSteps(disruption)));
                 return lines;
             });
@@ -231,7 +232,7 @@ final class OperationCommands {
             name = "release",
             description = {
                 "Release the lock if the host was not rebooted",
-                "Like start, waits until the member is healthy and then releases the lock. After a reboot, the"
+                "Like 'start', waits until the member is healthy and then releases the lock. After a reboot, the"
                         + " agent does this automatically."
             },
             footer = "  etcd-agentctl reboot-lock release")
@@ -245,7 +246,7 @@ final class OperationCommands {
                 throw new CommandException(
                         ExitCode.REFUSED,
                         Notice.of("Release refused: the local member is stopped for maintenance, not for a reboot.")
-                                .withNext("To start it", "etcd-agentctl start"));
+                                .withNext("To start the member", "etcd-agentctl start"));
             }
             return super.run(ctl);
         }
@@ -256,8 +257,7 @@ final class OperationCommands {
             description = {
                 "Shrink the database file by releasing unused space",
                 "The member does not respond while etcd rewrites the file, so the same lock and gates apply as for a"
-                        + " restart. To see how much space is unused, compare DB SIZE and IN USE in etcd-agentctl"
-                        + " members.",
+                        + " restart. To see how much space is unused, compare DB SIZE and IN USE in 'etcd-agentctl members'.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
             },
             footer = {
@@ -347,7 +347,7 @@ final class OperationCommands {
                 "Rebuild the cluster after a permanent loss of quorum",
                 "Makes this node the first member of a new cluster, using its own data or a backup. Writes that"
                         + " are missing from that data are lost. Run this on one node only: the one with the"
-                        + " latest data. Then join the other nodes, one at a time, with the command that is printed."
+                        + " latest data. Then join the other nodes, one at a time, with the printed command."
                         + " Their old data is kept.",
                 "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by typing"
                         + " the cluster name. To restore a backup into a healthy cluster, first stop etcd on the"
@@ -368,8 +368,8 @@ final class OperationCommands {
         @Option(
                 names = "--backup",
                 paramLabel = "FILE",
-                description = "Restore this backup instead of using the member's data: a path, or a name from"
-                        + " etcd-agentctl backup list")
+                description =
+                        "Restore this backup instead of using the member's data: a path, or a name from 'etcd-agentctl backup list'")
         private @Nullable String backup;
 
         @Option(
@@ -463,7 +463,7 @@ final class OperationCommands {
             footer = {"  etcd-agentctl operations", "  etcd-agentctl cancel 20261123-030000-0a1b2c3d"})
     static final class CancelCommand implements Subcommand {
 
-        @Parameters(paramLabel = "ID", description = "Operation ID, as shown by etcd-agentctl operations")
+        @Parameters(paramLabel = "ID", description = "Operation ID, as shown by 'etcd-agentctl operations'")
         private String id = "";
 
         @Override

@@ -155,7 +155,7 @@ final class OperationRunner {
 
         private static String format(OperationEvent event) {
             String elapsed = "%7s".formatted(formatDuration(Duration.ofMillis(event.elapsedMillis())));
-            String phase = "%-11s".formatted(event.operation().phase().wireName());
+            String phase = "%-12s".formatted(event.operation().phase().wireName());
             return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  "
                     + event.operation().message();
         }

@@ -35,9 +35,8 @@ final class RolloutCommands {
             name = "rolling-restart",
             description = {
                 "Restart all members, or reboot their hosts, one at a time",
-                "The leader is restarted last. A failure pauses the rolling restart. The agents do the work and this"
-                        + " command only watches, so Ctrl-C does not stop it. Use etcd-agentctl rollout pause or"
-                        + " abort instead."
+                "The leader is restarted last. A failure pauses the rolling restart. The rollout runs on the agents,"
+                        + " so Ctrl-C does not stop it. Use 'rollout pause' or 'rollout abort' instead."
             },
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",

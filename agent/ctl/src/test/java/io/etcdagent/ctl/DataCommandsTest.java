@@ -50,7 +50,7 @@ final class DataCommandsTest extends CtlFixture {
                 lines(HEADER, key, problemLine("busy")),
                 lines(HEADER, key, problemLine("denied-by-etcd")));
 
-        assertEquals(6, assertErrContains("connection closed before the response was complete", ctl("keys")));
+        assertEquals(6, assertErrContains("Incomplete response from the agent", ctl("keys")));
         assertEquals(1, assertErrContains("Detail of compacted", ctl("keys")));
         assertEquals(4, assertErrContains("Detail of unavailable", ctl("keys")));
         assertEquals(1, assertErrContains("Detail of busy", ctl("keys")));

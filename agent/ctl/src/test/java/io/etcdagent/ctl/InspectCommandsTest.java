@@ -119,7 +119,7 @@ final class InspectCommandsTest extends CtlFixture {
         startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)));
 
         assertEquals(new CtlResult(5, """
-                Member etcd-1 (1f) on host1 is unavailable: etcd.service is failed (Result: exit-code)
+                Member etcd-1 (1f) on host1 is unavailable: etcd.service has failed (Result: exit-code)
                 Cluster cdf8 is healthy
 
                 No member list is available.
@@ -197,13 +197,13 @@ final class InspectCommandsTest extends CtlFixture {
                 List.of("Reason."),
                 List.of(),
                 "Caution.",
-                RecoveryAdvice.RECOMMENDED);
+                RecoveryAdvice.NOT_RECOMMENDED);
         startAgent(diagnosis(List.of(finding), List.of(new RuledOutView("wiped", "lastIndex(0)", "Data exists."))));
 
         CtlResult result = ctl("diagnose");
 
         assertOutContains("  Log:      panic: \\u001b[2J\n", result);
-        assertOutContains("Replace the member to fix this.", result);
+        assertOutContains("Replacing the member would not help.", result);
         assertEquals(1, assertOutContains("Ruled out wiped: Data exists.\n  Log:      lastIndex(0)\n", result));
         assertFalse(result.out().contains("last log line"), result.out());
     }

@@ -68,6 +68,8 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?m)^ +\\d+(?=  (PUT|DELETE))", "%10s".formatted("<n>"));
         addRule("(?m)^(\\d+ +\\d+ B +)\\d+ +", "$1%-10s".formatted("<n>"));
         addRule("(?m)(?<=  )/etcd-agent/.*$", "<keys of the agent>");
+        // The members in a database file are ordered by their IDs, which differ between runs.
+        addRule("members: etcd-\\d(, etcd-\\d)+", "members: <members>");
         // Either of two equally healthy members may be chosen.
         addRule("(move-leader .* to |snapshot of |matches that of )etcd-\\d \\(<id-\\d>\\)", "$1<member>");
         addRule("(?m)^(Last lines of the etcd log.*\\n)(  .*\\n)+", "$1  <etcd log>\n");

@@ -96,7 +96,7 @@ final class SharedClusterGoldenIT {
                 "the second restart is queued",
                 TIMEOUT,
                 () -> !leader.agent().client().lock().queue().isEmpty());
-        waiter.awaitOutput("new certificates");
+        waiter.awaitOutput("queue position 1");
         cluster.comment("etcd-2 holds the restart lock, and etcd-3 is waiting for it.");
         cluster.run(leader, "lock");
         cluster.run(otherFollower, "status");

@@ -88,7 +88,9 @@ class SnapshotTest extends CtlFixture {
         assertEquals(1, assertErrContains("corrupted in transit", ctl("snapshot", file.toString(), "--force")));
         stopAgents();
         startAgent(download(intact, intact.length + 512));
-        assertEquals(6, assertErrContains("connection closed before", ctl("snapshot", file.toString(), "--force")));
+        assertEquals(
+                6,
+                assertErrContains("Incomplete response from the agent", ctl("snapshot", file.toString(), "--force")));
         stopAgents();
         startAgent(download(new byte[33], 33));
         assertEquals(1, assertErrContains("invalid size", ctl("snapshot", file.toString(), "--force")));

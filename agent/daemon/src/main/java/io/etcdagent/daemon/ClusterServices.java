@@ -173,7 +173,7 @@ public final class ClusterServices {
                 .map(host.connections()::get)
                 .orElseThrow(() -> new EtcdException(
                         EtcdException.Kind.NOT_FOUND,
-                        "No reachable member has the name or ID " + nameOrId + ". See: etcd-agentctl members"));
+                        "No reachable member has the name or ID '" + nameOrId + "'. See: etcd-agentctl members"));
     }
 
     private Optional<ClusterId> clusterId() {

@@ -55,7 +55,7 @@ public final class Main {
                                configuration, and any problems. Reads /etc/default/etcd-agent.
                                Run it as the agent's user: sudo -u etcd etcd-agent --check-config
               --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.
-              --data-paths     Print the directories that 'recover' and backups must be able to write to.
+              --data-paths     Print the directories that must be writable for recoveries and backups.
                                Used by etcd-agent-adapt to configure the service's sandbox.
               --version        Print the version.
 

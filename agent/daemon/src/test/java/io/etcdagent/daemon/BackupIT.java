@@ -81,7 +81,7 @@ final class BackupIT {
 
         assertEquals(OperationState.FAILED, verification.state());
         assertTrue(verification.message().contains(name + " is corrupt"), verification::message);
-        assertTrue(verification.message().contains("renamed to *.corrupt"), verification::message);
+        assertTrue(verification.message().contains("renamed with the suffix '.corrupt'"), verification::message);
         assertTrue(agent.client().backups().backups().get(0).corrupt());
     }
 }

@@ -186,7 +186,7 @@ final class ExampleControllerIT {
         IssuedCertificate observer = authority.issue(AgentsSetup.OBSERVER, List.of("DNS:observer.example"));
         ProcessResult observerResult = awaitExit(startController("run-3", observer, authority.ca()), "run-3");
         assertEquals(1, observerResult.status(), observerResult.out() + observerResult.err());
-        assertTrue(observerResult.err().contains("requires the role operate"), observerResult.err());
+        assertTrue(observerResult.err().contains("requires the role 'operate'"), observerResult.err());
 
         TestCertificates otherCa = TestCertificates.create(directory.resolve("other"));
         IssuedCertificate untrustedCertificate = otherCa.issue(AgentsSetup.OPERATOR, List.of("DNS:controller.example"));

@@ -51,7 +51,7 @@ final class RestartHookIT {
 
         RolloutView paused = rollout.await(RolloutState.PAUSED);
 
-        assertTrue(paused.message().contains("Hook reseed failed: exit status 4"), paused.message());
+        assertTrue(paused.message().contains("Hook 'reseed' failed: exit status 4"), paused.message());
         assertTrue(paused.message().contains(" is healthy again"), paused.message());
         String operationId = agent.client().operations().operations().get(0).id();
         assertTrue(agent.follow(operationId).stream()

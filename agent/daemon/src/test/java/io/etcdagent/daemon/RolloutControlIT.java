@@ -138,7 +138,7 @@ final class RolloutControlIT {
 
         assertEquals(RolloutState.ABORTED, aborted.state());
         assertTrue(aborted.message().contains("postponed"), aborted.message());
-        assertRefused(() -> first.client().resumeRollout(changeRequest(null)), "has already ended (aborted)");
+        assertRefused(() -> first.client().resumeRollout(changeRequest(null)), "has already been aborted");
         assertEquals(List.of(first.name()), observer.stoppedMembers());
     }
 

@@ -150,7 +150,8 @@ final class RolloutExecutionIT {
         rollout.await(
                 "the member waits for the lock",
                 first,
-                member -> member.message().contains("waiting for the restart lock at queue position 1, behind "));
+                member -> member.message()
+                        .matches("(?s).*waiting for the restart lock behind .+ \\(queue position 1\\).*"));
         assertEquals(
                 List.of(first.name()),
                 last.client().lock().queue().stream()

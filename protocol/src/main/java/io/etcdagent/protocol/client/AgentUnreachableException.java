@@ -21,7 +21,7 @@ public final class AgentUnreachableException extends AgentException {
         PERMISSION_DENIED("permission denied"),
         BUSY("the agent is not accepting connections"),
         TIMED_OUT("request timed out"),
-        CONNECTION_LOST("connection closed before the response was complete"),
+        CONNECTION_LOST("connection closed"),
         UNKNOWN_HOST("unknown host"),
         NOT_LISTENING("connection refused"),
         HOST_UNREACHABLE("host unreachable"),
@@ -40,7 +40,10 @@ public final class AgentUnreachableException extends AgentException {
 
     /** If a cause is given, the message of its root cause is appended. */
     AgentUnreachableException(Reason reason, String agent, @Nullable Throwable cause) {
-        super("Cannot reach the agent at " + agent + ": " + reason.description + detail(cause), cause);
+        super(
+                (reason == Reason.CONNECTION_LOST ? "Incomplete response from" : "Cannot reach") + " the agent at "
+                        + agent + ": " + reason.description + detail(cause),
+                cause);
         this.reason = reason;
     }
 
@@ -61,8 +64,7 @@ public final class AgentUnreachableException extends AgentException {
                         .withNext("To join the group", "usermod -aG etcd-agent USER");
             case BUSY, TIMED_OUT -> notice.withNext(CHECK_LOG);
             case CONNECTION_LOST ->
-                notice.withDetail(
-                                "The agent exited, or dropped the connection because this client stopped reading for a minute.")
+                notice.withDetail("Either the agent exited, or this client stopped reading for a minute.")
                         .withNext(CHECK_STATUS);
             case UNKNOWN_HOST -> notice.withNext("To check the host name", "getent hosts NAME");
             case NOT_LISTENING ->

@@ -148,7 +148,7 @@ final class Exchange implements AutoCloseable {
         }
         if (failure instanceof HttpException || failure instanceof MessageConstraintException) {
             return new AgentProtocolException(
-                    "The server at " + transport.name() + " is not an etcd-agent: " + failure.getMessage(), failure);
+                    "The server at " + transport.name() + " is not an etcd-agent: invalid HTTP response.", failure);
         }
         // For a lost connection, HttpCore's message adds no useful information.
         return new AgentUnreachableException(

@@ -29,8 +29,8 @@ public final class DataApi implements AgentApi.Data {
         } catch (EtcdException e) {
             if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
                 long oldest = e.oldestRevision().getAsLong();
-                Notice notice = Notice.of("Cannot watch from that revision, because it has been compacted.")
-                        .withDetail("To resume from the oldest available revision, use --rev " + oldest + ".");
+                Notice notice = Notice.of("The requested revision has been compacted.")
+                        .withDetail("To watch from the oldest available revision, use --rev " + oldest + ".");
                 throw ProblemType.COMPACTED.toException(notice, e);
             }
             throw toApiException(e, !query.stale());
@@ -64,15 +64,24 @@ public final class DataApi implements AgentApi.Data {
      */
     private static ApiException toApiException(EtcdException e, boolean linearizable) {
         Notice notice = Notice.of("Cannot read from etcd: " + e.getMessage() + ".");
+
         return switch (e.kind()) {
-            case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.toException(notice, e);
+            case PERMISSION_DENIED ->
+                ProblemType.DENIED_BY_ETCD.toException(
+                        e.remedy()
+                                .map(Notice.of("Cannot read from etcd: permission denied.")::withDetail)
+                                .orElse(notice),
+                        e);
             case COMPACTED -> {
                 String retry = e.oldestRevision().isPresent()
                         ? "Retry without a revision, or with revision "
                                 + e.oldestRevision().getAsLong() + " or later."
                         : "Retry without a revision.";
                 yield ProblemType.COMPACTED.toException(
-                        notice.withDetail("Any output so far is incomplete.").withDetail(retry), e);
+                        Notice.of("The requested revision has been compacted.")
+                                .withDetail("Any output above is incomplete.")
+                                .withDetail(retry),
+                        e);
             }
             case NOT_FOUND -> ProblemType.NOT_FOUND.toException(Notice.of(e.getMessage()), e);
             case UNREACHABLE, TIMEOUT, NO_LEADER -> {

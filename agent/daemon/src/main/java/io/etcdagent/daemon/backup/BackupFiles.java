@@ -195,7 +195,7 @@ public class BackupFiles {
             requestRehearsal(backup, member, info.compacted());
             return backup;
         } catch (EtcdException e) {
-            throw new SnapshotException("The request to etcd failed: " + e.getMessage(), e);
+            throw new SnapshotException("Cannot read a snapshot from etcd: " + e.getMessage(), e);
         } catch (IOException e) {
             throw new SnapshotException("Cannot write to " + directory + ": " + e, e);
         }
@@ -318,7 +318,7 @@ public class BackupFiles {
             String renameNote;
             try {
                 Files.move(backup.file(), corruptFile, StandardCopyOption.ATOMIC_MOVE);
-                renameNote = " and was renamed to *" + CORRUPT_SUFFIX;
+                renameNote = " and was renamed with the suffix '" + CORRUPT_SUFFIX + "'";
             } catch (IOException ignored) {
                 renameNote = " and could not be renamed";
             }

@@ -23,12 +23,12 @@ public enum Check {
             Unit.PERCENT,
             "80%",
             "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until it is cleared."
-                    + " etcd's upstream rules alert at 95%."),
+                    + " The upstream etcd alert fires at 95%."),
     FRAGMENTATION(
             Unit.PERCENT,
             "50%",
-            "Free pages count against the quota and are copied with every snapshot. etcd's upstream rules alert"
-                    + " at 50% for databases over 100 MiB."),
+            "Free pages count against the quota and are copied with every snapshot. The upstream etcd"
+                    + " alert fires at 50%."),
     FSYNC_LATENCY(
             Unit.SECONDS,
             "10ms",
@@ -37,17 +37,14 @@ public enum Check {
     LEADER_CHANGES(
             Unit.COUNT,
             "3",
-            "Writes stall during elections. A rolling restart causes one or two leader changes, and etcd's upstream"
-                    + " rules alert at four."),
+            "Writes stall during elections. A rolling restart causes one or two leader changes. The upstream etcd"
+                    + " alert fires at four."),
     RAFT_LAG(
             Unit.COUNT,
             "1000",
             "A member rejects requests when it is 5000 entries behind. At 1000, the caught-up gate blocks restarts"
                     + " of other members."),
-    CERTIFICATE_EXPIRY(
-            Unit.SECONDS,
-            "7d",
-            "Members and clients cannot connect once a certificate expires. A week leaves time to renew it."),
+    CERTIFICATE_EXPIRY(Unit.SECONDS, "7d", "Members and clients cannot connect once a certificate expires."),
     OPEN_FILES(
             Unit.PERCENT,
             "80%",

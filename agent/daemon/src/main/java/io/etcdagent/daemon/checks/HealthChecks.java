@@ -190,7 +190,8 @@ public record HealthChecks(
         // Inspect the file rather than the live keys, because old revisions often take up most of the space.
         String prefixesCommand = node.disks().stream()
                 .findFirst()
-                .map(disk -> "etcd-agentctl db prefixes --file " + ShellWords.quote( MemberFiles.databaseFile(disk.directory())))
+                .map(disk -> "etcd-agentctl db prefixes --file "
+                        + ShellWords.quote(MemberFiles.databaseFile(disk.directory())))
                 .orElse("etcd-agentctl prefixes");
         return evaluate(
                 Check.QUOTA_USAGE,

@@ -295,7 +295,7 @@ public final class HealthReporter {
         String restarts =
                 unit.describeRestarts().map(description -> "; " + description).orElse("");
 
-        return Optional.of(node.unitName() + " is " + unit.describe() + restarts + ". See: "
+        return Optional.of(unit.describe(node.unitName()) + restarts + ". See: "
                 + node.manualCommands().log());
     }
 

@@ -252,15 +252,19 @@ public final class UnitHistory {
                 subject + " was restarted outside the agent (manually, by a package, or after etcd exited)";
             case STOPPED -> subject + " exited or was stopped outside the agent";
         };
-        message += ". See: etcd-agentctl status; " + identity.manualCommands().log();
+        String messageWithHint = message + ". See: " + identity.manualCommands().log();
         Instant now = time.now();
         ExternalChange previous = externalChange().orElse(null);
         boolean recentlyLogged = previous != null
                 && previous.kind() == kind
                 && detectedAt(previous).isAfter(now.minus(MIN_LOG_INTERVAL));
         if (!recentlyLogged) {
-            log.warn("{}", message);
+            log.warn("{}", messageWithHint);
         }
-        return new ExternalChange(kind, now.truncatedTo(ChronoUnit.SECONDS).toString(), message);
+        // While the unit is down, the health report already refers to its log.
+        return new ExternalChange(
+                kind,
+                now.truncatedTo(ChronoUnit.SECONDS).toString(),
+                kind == ExternalChangeKind.STOPPED ? message + "." : messageWithHint);
     }
 }

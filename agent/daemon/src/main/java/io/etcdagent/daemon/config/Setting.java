@@ -15,22 +15,24 @@ public enum Setting {
     ETCD_PASSWORD_FILE("", "File whose first line is the password of that user. Must not be world-readable."),
     UNIT("etcd.service", "The systemd unit that runs etcd."),
     HEALTH_INTERVAL("5", "Interval between health checks, in seconds."),
-    VERIFY_TIMEOUT("300", "Time for a restarted member to become healthy and catch up, in seconds."),
-    HOOK_TIMEOUT("600", "Time limit for a restart hook, in seconds. After that it is killed and etcd is started."),
-    BACKUP_INTERVAL("", "Backup interval, such as 6h. The agents that have this setting take turns."),
+    VERIFY_TIMEOUT("300", "Time limit for a restarted member to become healthy and catch up, in seconds."),
+    HOOK_TIMEOUT(
+            "600", "Time limit for a restart hook, in seconds. On timeout, the hook is killed and etcd is started."),
+    BACKUP_INTERVAL(
+            "", "Backup interval, such as 6h. Each backup is taken by one of the agents that have this setting."),
     BACKUP_DIR("", "Directory for the backups taken on this host."),
     BACKUP_RETENTION(
             "4,2d",
-            "Retention as COUNT,AGE: keep the latest COUNT backups and all newer than AGE. Applied after each"
-                    + " successful backup."),
+            "Backup retention, as COUNT,AGE. The latest COUNT backups and all backups newer than AGE are kept."
+                    + " The others are deleted after each successful backup."),
     LISTEN("", "Address for remote API access over mutual TLS, such as 10.0.0.1:2390 or [::]:2390."),
     LISTEN_CERT("", "Server certificate chain of the TLS listener (PEM). Reloaded when it changes."),
     LISTEN_KEY("", "Private key of the server certificate (PEM)."),
     LISTEN_CACERT("", "CA bundle for verifying client certificates (PEM)."),
     REMOTE_OBSERVE(
             "",
-            "Clients that may read health, status, gates, lock and diagnosis (which quotes etcd's log)."
-                    + " A comma-separated list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS or email:ADDRESS, without"
+            "Clients with read-only access to the agent's state, including diagnoses, which contain lines from"
+                    + " etcd's log. The value is a comma-separated list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS or email:ADDRESS, without"
                     + " wildcards."),
     REMOTE_INSPECT("", "Clients that may also read the data in etcd. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
     REMOTE_OPERATE("", "Clients with full access. Same format as ETCD_AGENT_REMOTE_OBSERVE."),

@@ -67,9 +67,9 @@ public final class DisruptionRecord {
                 return "may be unresponsive during defragmentation";
             }
             if (kind == OperationKind.REBOOT_LOCK) {
-                return "may be down for a reboot";
+                return "holds the reboot lock";
             }
-            return isKeepingMemberDown() ? "is stopped for maintenance" : "may be down for maintenance";
+            return isKeepingMemberDown() ? "is stopped for maintenance" : "is under maintenance";
         }
     }
 

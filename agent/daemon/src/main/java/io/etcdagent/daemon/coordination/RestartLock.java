@@ -137,10 +137,19 @@ public final class RestartLock {
     /** Returns a one-line description of a queue entry, which may have been created by {@code etcdctl lock}. */
     public String describe(KeyValue key) {
         return claimant(key)
-                .map(claimant -> claimant.memberName() + " (" + claimant.memberId() + ") on " + claimant.host()
-                        + " since " + claimant.since() + ", requested by " + claimant.requestedBy()
+                .map(claimant -> describeMember(claimant) + " since " + claimant.since() + ", requested by "
+                        + claimant.requestedBy()
                         + (claimant.reason().isEmpty() ? "" : ", reason: " + claimant.reason()))
                 .orElseGet(() -> key.key() + ", not created by etcd-agent (probably by etcdctl lock)");
+    }
+
+    /** Returns the member and host that created a queue entry, or the full description if no agent created it. */
+    public String describeOwner(KeyValue key) {
+        return claimant(key).map(RestartLock::describeMember).orElseGet(() -> describe(key));
+    }
+
+    private static String describeMember(Disruption claimant) {
+        return claimant.memberName() + " (" + claimant.memberId() + ") on " + claimant.host();
     }
 
     /** Returns the operation that created the key, or empty if it was not created by a compatible agent. */

@@ -48,7 +48,7 @@ public final class DataReader {
     /** See {@link #MAX_READS}. */
     private static final int MAX_WATCHES = 2;
 
-    /** The memory budget for the per-prefix statistics ("tables"). Beyond it, the smallest prefixes are merged. */
+    /** The memory budget for the per-prefix statistics. Beyond it, the smallest prefixes are merged. */
     private static final long MAX_PREFIX_BYTES = 2 << 20;
 
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);

@@ -185,7 +185,7 @@ record Evidence(
         return cluster()
                 .unhealthyReason(local.get())
                 .map(reason -> ConditionResult.met(reason + "."))
-                .orElseGet(() -> ConditionResult.unmet(localLabel() + " is healthy and serves linearizable reads."));
+                .orElseGet(() -> ConditionResult.unmet(localLabel() + " serves linearizable reads."));
     }
 
     /** Met if {@code describer} returns a sentence for at least one member. */
@@ -387,7 +387,7 @@ record Evidence(
         }
         String restarts =
                 state.describeRestarts().map(description -> "; " + description).orElse("");
-        return node.unitName() + " is " + state.describe() + restarts + ".";
+        return state.describe(node.unitName()) + restarts + ".";
     }
 
     private ConditionResult evaluateUnit(Predicate<UnitState> predicate) {

@@ -63,7 +63,9 @@ final class FailureCatalog {
                     .explain("The member stays down until an operator starts it.")
                     .nextStep("Finish the maintenance.")
                     .suggestStart()
-                    .build("Do not start {unit} with systemctl: the disruption record would remain.", NOT_RECOMMENDED),
+                    .build(
+                            "Do not start {unit} with systemctl, because the disruption record would remain.",
+                            NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
@@ -104,10 +106,10 @@ final class FailureCatalog {
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
                     .describe("{member} is down because its process was killed.")
-                    .explain("etcd received SIGKILL, either from another process or from the kernel's OOM killer.")
+                    .explain("The SIGKILL came from another process or from the kernel's OOM killer.")
                     .nextStep("Find the cause: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .suggestStart()
-                    .build("Do not delete or modify {data}. The data needs no repair after a kill.", NOT_RECOMMENDED),
+                    .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))

@@ -32,24 +32,37 @@ public final class EtcdException extends Exception {
 
     private final Kind kind;
     private final long oldestRevision;
+    private final @Nullable String remedy;
 
     public EtcdException(Kind kind, String message) {
         this(kind, message, null);
     }
 
     public EtcdException(Kind kind, String message, @Nullable Throwable cause) {
-        this(kind, message, cause, 0);
+        this(kind, message, cause, 0, null);
     }
 
-    private EtcdException(Kind kind, String message, @Nullable Throwable cause, long oldestRevision) {
+    private EtcdException(
+            Kind kind, String message, @Nullable Throwable cause, long oldestRevision, @Nullable String remedy) {
         super(message, cause);
         this.kind = kind;
         this.oldestRevision = oldestRevision;
+        this.remedy = remedy;
+    }
+
+    /** Returns a {@link Kind#PERMISSION_DENIED} error whose message ends with the remedy. */
+    static EtcdException permissionDenied(String message, String remedy, @Nullable Throwable cause) {
+        return new EtcdException(Kind.PERMISSION_DENIED, message + ". " + remedy, cause, 0, remedy);
+    }
+
+    /** Returns how to grant the missing permission, without a final period. */
+    public Optional<String> remedy() {
+        return Optional.ofNullable(remedy);
     }
 
     /** Returns a copy that carries the oldest revision available after a compaction, or 0 if unknown. */
     public EtcdException withOldestRevision(long revision) {
-        return new EtcdException(kind, getMessage(), this, revision);
+        return new EtcdException(kind, getMessage(), this, revision, remedy);
     }
 
     /** Returns the oldest available revision, if this is a compaction error and etcd reported it. */

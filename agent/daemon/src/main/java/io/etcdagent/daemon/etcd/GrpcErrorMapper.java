@@ -101,7 +101,7 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
     }
 
     private EtcdException permissionDenied(String detail, String remedy, @Nullable Throwable cause) {
-        return new EtcdException(Kind.PERMISSION_DENIED, withEndpoint(detail) + ". " + remedy, cause);
+        return EtcdException.permissionDenied(withEndpoint(detail), remedy, cause);
     }
 
     private String withEndpoint(String detail) {

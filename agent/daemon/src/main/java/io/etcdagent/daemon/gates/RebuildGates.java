@@ -91,7 +91,7 @@ public final class RebuildGates {
             }
             return switch (liveness) {
                 case ALIVE -> label + " is running but does not report its status";
-                case DEAD -> label + " is down; if its data is intact, start it instead of rebuilding";
+                case DEAD -> label + " is down";
                 case UNKNOWN -> label + " is unreachable and may still be running";
             };
         }
@@ -202,7 +202,8 @@ public final class RebuildGates {
                             "etcd-agentctl diagnose"),
                     new NextStep("To rebuild anyway, first stop etcd on " + runningHosts, stopCommand));
         }
-        return pass("Running voters: " + runningVoters + " (the quorum is " + context.quorum() + ").");
+        return pass("Too few voters are running for a quorum (" + runningVoters + " running, " + context.quorum()
+                + " required).");
     }
 
     /**
@@ -229,7 +230,10 @@ public final class RebuildGates {
                             + join(unresponsiveVoters, Peer::label) + ".",
                     "Start etcd on every host that still has its data. Override this gate only if their data is lost or you intend to restore a backup.");
         }
-        return pass("The state of every other voter is known.");
+        return pass("The state of every other voter is known."
+                + (unresponsiveVoters.isEmpty()
+                        ? ""
+                        : " If a voter is down but its data is intact, start it instead of rebuilding."));
     }
 
     private static GateResult dataSource(DataSource source) {
@@ -325,10 +329,10 @@ public final class RebuildGates {
         String expectedName = confirmation.expectedName();
         String providedName = confirmation.providedName().orElse(null);
         if (expectedName.equals(providedName)) {
-            return pass("The rebuild of cluster " + expectedName + " is confirmed.");
+            return pass("The rebuild of cluster '" + expectedName + "' is confirmed.");
         }
         GateResult result = confirmation.dryRun() && providedName == null
-                ? pass("A rebuild must be confirmed with the cluster name " + expectedName + ".")
+                ? pass("A rebuild must be confirmed with the cluster name '" + expectedName + "'.")
                 : fail(
                         providedName == null
                                 ? "Cluster name missing: expected '" + expectedName + "'."

@@ -140,7 +140,7 @@ public final class StartGates {
         UnitState unit = observation.unit().get();
         String restarts =
                 unit.describeRestarts().map(description -> "; " + description).orElse("") + ".";
-        String state = "The etcd unit is " + unit.describe();
+        String state = unit.describe("The etcd unit");
         return unit.isActive()
                 ? pass(state + restarts)
                 : fail(state + ", exit status " + unit.exitStatus() + restarts, showUnitStatus(), showLog());

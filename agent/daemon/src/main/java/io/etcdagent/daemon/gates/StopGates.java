@@ -153,7 +153,7 @@ public final class StopGates {
         UnitState unit = observation.unit().get();
         return unit.activeState() == UnitState.ActiveState.UNKNOWN
                 ? fail("The etcd unit is in an unrecognized state (" + unit.subState() + ").", checkUnit)
-                : pass("The etcd unit is " + unit.describe() + ".");
+                : pass(unit.describe("The etcd unit") + ".");
     }
 
     static String describeUnitError(HealthObservation observation) {
@@ -221,15 +221,16 @@ public final class StopGates {
             return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe(), mismatch.remedy(unit)));
         }
         if (cluster.members().isEmpty()) {
-            return Optional.of(
-                    fail("No member returned a member list, and none is cached.", CHECK_HEALTH, NextStep.diagnose()));
+            return Optional.of(fail(
+                    "Cannot read the member list from any member, and there is no cached copy.",
+                    CHECK_HEALTH,
+                    NextStep.diagnose()));
         }
         if (cluster.isListStale()) {
             return Optional.of(fail(
-                    "The cluster has no quorum; it last had one "
-                            + cluster.listAge().toSeconds() + " s ago.",
-                    CHECK_HEALTH,
-                    NextStep.diagnose()));
+                    "The cluster has no quorum (last confirmed "
+                            + cluster.listAge().toSeconds() + " s ago).",
+                    CHECK_HEALTH));
         }
         return Optional.empty();
     }

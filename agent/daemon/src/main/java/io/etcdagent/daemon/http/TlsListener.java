@@ -55,8 +55,7 @@ public final class TlsListener implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(TlsListener.class);
 
     private static final String FORBIDDEN_HINT =
-            "Roles are assigned by ETCD_AGENT_REMOTE_OBSERVE, _INSPECT and _OPERATE in /etc/default/etcd-agent on the"
-                    + " agent's host.";
+            "Roles are assigned by the ETCD_AGENT_REMOTE_* settings in /etc/default/etcd-agent on the agent's host.";
     private static final int WORKER_THREADS = 2;
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
@@ -313,6 +312,7 @@ public final class TlsListener implements AutoCloseable {
 
     /**
      * Identifies the client by its certificate, independently of its address. The common name is quoted and escaped.
+     * The name that granted the role is added if it is a different one.
      */
     private Caller caller(X509Certificate certificate, String remoteAddress) {
         CertificateRoles.Grant grant = settings.roles().resolve(certificate);
@@ -324,7 +324,10 @@ public final class TlsListener implements AutoCloseable {
                         + '"')
                 .orElseGet(() -> "without a common name, serial "
                         + certificate.getSerialNumber().toString(16));
+        Optional<String> commonNameEntry =
+                CertificateNames.commonName(certificate).map(name -> "cn:" + name);
         String matchedName = grant.matchedName()
+                .filter(name -> !commonNameEntry.equals(Optional.of(name.toString())))
                 .map(name -> " (" + AuditLog.sanitize(name.toString()) + ")")
                 .orElse("");
         String client = "certificate " + subject + matchedName;

@@ -153,7 +153,7 @@ final class CrashRecovery {
         }
         OperationCheckpoint running = latest != null && latest.isRunning() ? latest : null;
         if (running != null && isHookRunning(running)) {
-            return new PendingWork.Cleanup("Hook " + running.hook() + " of operation " + running.operationId()
+            return new PendingWork.Cleanup("Hook '" + running.hook() + "' of operation " + running.operationId()
                     + " is still running. etcd will be started when the hook exits.");
         }
         if (running != null && running.mayHaveStoppedEtcd() && !running.needsExplicitStart()) {
@@ -385,12 +385,12 @@ final class CrashRecovery {
                 : HookRunner.readResult(hook);
         if (result.isPresent()) {
             log.info(
-                    "Hook {}, started by a previous agent process, has exited: {}",
+                    "Hook '{}', started by a previous agent process, has exited: {}",
                     name,
                     result.get().message());
         } else {
             if (hookDeadline == null) {
-                log.info("Hook {}, started by a previous agent process, is still running", name);
+                log.info("Hook '{}', started by a previous agent process, is still running", name);
                 hookDeadline = time.after(hookRunner.timeout());
             }
             if (!hookDeadline.isExpired()) {

@@ -76,7 +76,7 @@ public final class DisruptionUnlocker {
                 String command = "etcd-agentctl unlock " + operationId;
                 throw refusal(Notice.of("Unlock refused: the record belongs to the agent on " + label
                                 + ", whose operation may still be in progress.")
-                        .withNext("On " + disruption.host(), command + " --reason TEXT")
+                        .withNext("On " + disruption.host() + ", run", command + " --reason TEXT")
                         .withNext("If that host or its agent is permanently lost", command + " --force --reason TEXT"));
             }
             refuseIfStillDisrupted(disruption, label);

@@ -35,7 +35,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
      * @return the failure, or empty if the hook succeeded
      */
     Optional<String> run(OperationRun run, String name) throws InterruptedException {
-        run.advance(Phase.HOOK, "running hook " + name);
+        run.advance(Phase.HOOK, "running hook '" + name + "'");
         try {
             // The hook keeps running if the agent exits, because it may be upgrading the agent.
             Hooks.RunningHook hook = hooks.start(name);
@@ -46,9 +46,9 @@ public record HookRunner(Hooks hooks, Duration timeout) {
             }
             return result.get().succeeded()
                     ? Optional.empty()
-                    : Optional.of("Hook " + name + " failed: " + result.get().message());
+                    : Optional.of("Hook '" + name + "' failed: " + result.get().message());
         } catch (UnitException e) {
-            return Optional.of("Hook " + name + " did not complete: " + e.getMessage());
+            return Optional.of("Hook '" + name + "' did not complete: " + e.getMessage());
         }
     }
 
@@ -67,8 +67,8 @@ public record HookRunner(Hooks hooks, Duration timeout) {
 
     String timeoutMessage(String name) {
         return OperationRequest.isRebootHook(name)
-                ? "Hook " + name + " failed: the host did not shut down within " + timeout.toSeconds() + " s."
-                : "Hook " + name + " timed out after " + timeout.toSeconds() + " s and was stopped.";
+                ? "Hook '" + name + "' failed: the host did not shut down within " + timeout.toSeconds() + " s."
+                : "Hook '" + name + "' timed out after " + timeout.toSeconds() + " s and was stopped.";
     }
 
     /**

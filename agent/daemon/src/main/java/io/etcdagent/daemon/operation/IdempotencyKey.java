@@ -23,7 +23,7 @@ public record IdempotencyKey(String value, String requestDigest) {
     public boolean isRetryOf(IdempotencyKey previous, String resourceType, ConflictView resource)
             throws RequestRefusedException {
         if (value.equals(previous.value) && !requestDigest.equals(previous.requestDigest)) {
-            Notice notice = Notice.of("Idempotency key " + value + " was already used for a different request ("
+            Notice notice = Notice.of("Idempotency key '" + value + "' was already used for a different request ("
                             + resourceType + " " + resource.id() + ").")
                     .withDetail("Use a new key for each new request.");
             throw new RequestRefusedException(RequestRefusedException.Reason.KEY_REUSED, notice, resource);

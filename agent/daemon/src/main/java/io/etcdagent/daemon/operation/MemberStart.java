@@ -116,7 +116,7 @@ public final class MemberStart {
         String message = "etcd was not started. " + cause.getMessage();
         if (briefProgress) {
             log.warn("{}", message);
-            listener.reportProgress("not starting etcd: the preflight check failed");
+            listener.reportProgress("the preflight check failed");
         } else {
             listener.reportProgress(message);
         }

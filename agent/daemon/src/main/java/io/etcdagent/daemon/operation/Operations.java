@@ -256,7 +256,7 @@ public final class Operations implements AutoCloseable {
                 .toList();
         for (String gate : Objects.requireNonNullElse(request.overrides(), List.<String>of())) {
             if (!overridable.contains(gate)) {
-                Notice notice = Notice.of("Gate " + gate + " cannot be overridden for " + kind.wireName() + ".")
+                Notice notice = Notice.of("Gate '" + gate + "' cannot be overridden for '" + kind.wireName() + "'.")
                         .withDetail(
                                 overridable.isEmpty()
                                         ? "This operation has no overridable gates."
@@ -348,9 +348,8 @@ public final class Operations implements AutoCloseable {
     private synchronized void refuseIfBusy(OperationKind kind) throws RequestRefusedException {
         OperationView running = current().orElse(null);
         if (running != null) {
-            Notice notice = Notice.of(
-                            "Operation " + running.id() + " (" + running.kind().wireName() + ", phase "
-                                    + running.phase().wireName() + ") is running on this node.")
+            Notice notice = Notice.of("Another operation (" + running.kind().wireName() + " " + running.id()
+                            + ") is running on this node.")
                     .withNext(NextCommands.LIST_OPERATIONS);
             throw new RequestRefusedException(Reason.CONFLICT, notice, ConflictView.of(running));
         }
@@ -392,13 +391,15 @@ public final class Operations implements AutoCloseable {
         if (view.state() != OperationState.RUNNING) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "Operation " + id + " has already ended (" + view.state().wireName() + ").",
+                    "Operation " + id + " is no longer running (state: "
+                            + view.state().wireName() + ").",
                     ConflictView.of(view));
         }
         if (tracked.operation() == null || !tracked.operation().run.cancel()) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "Operation " + id + " is in phase " + view.phase().wireName() + " and can no longer be canceled.",
+                    "Operation " + id + " has reached the '" + view.phase().wireName()
+                            + "' phase and can no longer be canceled.",
                     ConflictView.of(view));
         }
         return tracked.view();
@@ -472,7 +473,8 @@ public final class Operations implements AutoCloseable {
     private TrackedOperation get(String id) throws RequestRefusedException {
         return find(id).orElseThrow(() -> new RequestRefusedException(
                 Reason.NOT_FOUND,
-                Notice.of("Operation " + id + " was not found on this node.").withNext(NextCommands.LIST_OPERATIONS)));
+                Notice.of("Operation '" + id + "' was not found on this node.")
+                        .withNext(NextCommands.LIST_OPERATIONS)));
     }
 
     private synchronized Optional<TrackedOperation> find(String id) {

@@ -32,7 +32,7 @@ final class RebootLockOperation extends Operation {
             stop.writeRecord();
             stop.recheckAndCommit();
             // Checkpointed before the caller is notified, because the agent must find the lock after the reboot.
-            run.enterPhase(Phase.HOOK, "the host may be rebooted");
+            run.enterPhase(Phase.HOOK, "saving the reboot lock");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
                     Notice.of("The host of " + run.node().label() + " can be rebooted now.")

@@ -105,8 +105,8 @@ public final class SafeStop {
         boolean acquired = newClaim.await(new RestartLock.WaitHandler() {
             @Override
             public void onWaitingFor(KeyValue predecessor, int waitersAhead) {
-                run.reportProgress("waiting for the restart lock at queue position " + waitersAhead + ", behind "
-                        + lock.describe(predecessor));
+                run.reportProgress("waiting for the restart lock behind " + lock.describeOwner(predecessor)
+                        + " (queue position " + waitersAhead + ")");
             }
 
             @Override

@@ -48,10 +48,10 @@ final class StopOperation extends Operation {
                 return lifecycle.startAndVerify(run, failure.get());
             }
             // The checkpoint remains in the running state until a start replaces it.
-            run.advance(Phase.HOOK, "etcd is stopped for maintenance");
+            run.advance(Phase.HOOK, "saving the maintenance state");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
-                    Notice.of(run.node().label() + " is stopped.")
+                    Notice.of(run.node().label() + " is stopped for maintenance.")
                             .withDetail("No other member can be stopped until this one is started.")
                             .withNext(NextCommands.START));
         } catch (OperationAbortedException e) {

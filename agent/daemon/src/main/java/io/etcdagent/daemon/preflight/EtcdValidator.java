@@ -302,8 +302,8 @@ final class EtcdValidator {
     }
 
     private static List<PreflightFinding> parseRejection(NextStart nextStart, Command.Result result) {
-        String reason = EtcdOutput.findExitReason(result.stderr().lines().toList())
-                .orElse("exit status " + result.exitStatus());
+        String reason =
+                EtcdOutput.findExitReason(result.stderr().lines().toList()).orElse("");
         if (reason.contains(UNCREATABLE_DIRECTORY)) {
             return List.of();
         }
@@ -311,10 +311,13 @@ final class EtcdValidator {
         String location = nextStart
                 .configFile()
                 .map(file -> file.path().toString())
-                .orElse("the unit or its environment file: systemctl cat " + nextStart.unit());
+                .orElse("the unit or its environment file. To show the unit, run: systemctl cat " + nextStart.unit());
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
-                "etcd's configuration is invalid: " + reason + (reason.endsWith(".") ? "" : "."),
+                reason.isEmpty()
+                        ? "etcd rejected its configuration without an error message (exit status " + result.exitStatus()
+                                + ")."
+                        : "etcd's configuration is invalid: " + reason + (reason.endsWith(".") ? "" : "."),
                 "Correct it in " + location));
     }
 }

@@ -266,8 +266,10 @@ public record Rollout(
             return this;
         }
         if (!isActive()) {
-            throw conflict(
-                    Notice.of(title() + " has already ended (" + view.state().wireName() + ") and cannot be changed."));
+            String outcome = view.state() == RolloutState.ABORTED
+                    ? "been aborted"
+                    : view.state().wireName();
+            throw conflict(Notice.of(title() + " has already " + outcome + "."));
         }
         return switch (target) {
             case PAUSED ->

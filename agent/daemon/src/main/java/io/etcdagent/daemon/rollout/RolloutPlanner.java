@@ -268,8 +268,8 @@ public final class RolloutPlanner {
                             member.name().equals(name) || member.id().hex().equals(name))
                     .toList();
             if (matches.size() != 1) {
-                throw invalid((matches.isEmpty() ? "No member is named " : "Several members are named ") + name
-                        + ". Members: " + members.stream().map(Member::label).collect(Collectors.joining(", ")) + ".");
+                throw invalid((matches.isEmpty() ? "No member is named '" : "Several members are named '") + name
+                        + "'. Members: " + members.stream().map(Member::label).collect(Collectors.joining(", ")) + ".");
             }
             if (matches.get(0).learner()) {
                 throw invalid(matches.get(0).label() + " is a learner. Rollouts include only voters.");
@@ -382,9 +382,9 @@ public final class RolloutPlanner {
     private GateView checkHookRunnable(String hook) {
         Optional<String> blocker = hooks.blocker(hook);
         return blocker.isEmpty()
-                ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook " + hook + " can run on this node.")
+                ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook '" + hook + "' can run on this node.")
                 : GateView.fail(GateId.HOOK_RUNNABLE, blocker.get())
-                        .withRemedy("Install the hook on every node, owned by root and executable.");
+                        .withRemedy("Install the hook on every node. It must be executable and owned by root.");
     }
 
     /** Used only for a dry run. A real start relies on the transaction in {@link RolloutStore#create}. */

@@ -359,7 +359,7 @@ final class RolloutWorker {
         boolean succeeded = restart.isPresent() && restart.get().state() == OperationState.SUCCEEDED;
         String label = Rollout.label(localMember);
         if (hookMayHaveRun && !succeeded) {
-            Notice notice = Notice.of("The result of hook " + hook + " is unknown, because both " + label
+            Notice notice = Notice.of("The result of hook '" + hook + "' is unknown, because both " + label
                             + " and its agent were restarted.")
                     .withNext("To list the operations", "etcd-agentctl operations")
                     .withNext("To see the hook's output", "journalctl -u 'etcd-agent-hook@*'");

@@ -51,9 +51,9 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
         } catch (NoSuchFileException e) {
             return Optional.of("Hook not found: " + file);
         } catch (AccessDeniedException e) {
-            return Optional.of("Cannot check hook " + name + ": permission denied on " + e.getFile());
+            return Optional.of("Cannot check hook '" + name + "': permission denied on " + e.getFile());
         } catch (IOException e) {
-            return Optional.of("Cannot check hook " + name + ": " + e);
+            return Optional.of("Cannot check hook '" + name + "': " + e);
         }
     }
 

@@ -219,7 +219,7 @@ public final class SystemdHooks implements Hooks {
          * @return the exception that reports the failed start
          */
         UnitException abortStart(SystemdException startError) {
-            String message = "cannot start hook " + name + ": " + startError.getMessage();
+            String message = "cannot start hook '" + name + "': " + startError.getMessage();
             try {
                 systemctl.stop(unit, STOP_TIMEOUT);
                 return new UnitException(message, startError);
@@ -244,7 +244,7 @@ public final class SystemdHooks implements Hooks {
             try {
                 return output.readNewLines().stream().map(Hooks::sanitize).toList();
             } catch (SystemdException e) {
-                throw new UnitException("cannot read the output of hook " + name + ": " + e.getMessage(), e);
+                throw new UnitException("cannot read the output of hook '" + name + "': " + e.getMessage(), e);
             }
         }
 
@@ -302,7 +302,7 @@ public final class SystemdHooks implements Hooks {
             ServiceProperties properties = readProperties();
             HookState state = state(properties);
             if ((state != HookState.IDLE && state != HookState.FAILED) || properties.hasProcesses(controlGroups)) {
-                throw new UnitException("hook " + name + " still has running processes (" + stopOutcome
+                throw new UnitException("hook '" + name + "' still has running processes (" + stopOutcome
                         + "). See 'systemctl status " + unit + "'");
             }
         }

@@ -47,6 +47,11 @@ public record UnitState(
                 + (showResult ? " (Result: " + result + ")" : "");
     }
 
+    /** Returns a sentence without a final period, such as {@code etcd.service has failed (Result: signal)}. */
+    public String describe(String subject) {
+        return subject + (activeState == ActiveState.FAILED ? " has " : " is ") + describe();
+    }
+
     public boolean isActive() {
         return activeState == ActiveState.ACTIVE;
     }

@@ -16,7 +16,7 @@ class HealthApiTest {
 
     private static final Duration STALE_AFTER = Duration.ofSeconds(20);
     private static final String DETAILS =
-            " for maintenance (since 2026-11-23T03:00:00Z, operation op-1, phase stop, requested by uid 0, reason: a new disk)."
+            " (since 2026-11-23T03:00:00Z, operation op-1, phase stop, requested by uid 0, reason: a new disk)."
                     + " Other restarts are blocked until the member is healthy again. ";
 
     private static Optional<String> reason(State state, Duration age, String... failure) {
@@ -36,11 +36,12 @@ class HealthApiTest {
     @Test
     void disruptionReason_recordPresent_namesCauseAndNextStep() {
         assertReason(
-                "node2 (c029) on host2 is stopped" + DETAILS + "To start it, run on host2: etcd-agentctl start",
+                "node2 (c029) on host2 is stopped for maintenance" + DETAILS
+                        + "To start it, run on host2: etcd-agentctl start",
                 present(OperationKind.STOP),
                 Duration.ZERO);
         assertReason(
-                "node2 (c029) on host2 may be down" + DETAILS
+                "node2 (c029) on host2 is under maintenance" + DETAILS
                         + "A restart is in progress. For details, run on host2: etcd-agentctl status",
                 present(OperationKind.RESTART),
                 Duration.ZERO);
@@ -53,7 +54,7 @@ class HealthApiTest {
     @Test
     void disruptionReason_readFailed_reportsAge() {
         assertReason(
-                "node2 (c029) on host2 is stopped" + DETAILS
+                "node2 (c029) on host2 is stopped for maintenance" + DETAILS
                         + "Read timed out. The disruption record was last read 90 s ago."
                         + " To start it, run on host2: etcd-agentctl start",
                 present(OperationKind.STOP),

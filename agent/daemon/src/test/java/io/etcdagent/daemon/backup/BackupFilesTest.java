@@ -238,7 +238,7 @@ class BackupFilesTest {
                 .getMessage();
 
         assertTrue(message.contains(backup.name() + " is corrupt ("), message);
-        assertTrue(message.endsWith("was renamed to *.corrupt."), message);
+        assertTrue(message.endsWith("was renamed with the suffix '.corrupt'."), message);
         assertFalse(Files.exists(backup.file()));
         assertEquals(List.of(true), files.list().stream().map(Backup::corrupt).toList());
     }

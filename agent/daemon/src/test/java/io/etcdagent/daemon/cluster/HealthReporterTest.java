@@ -212,7 +212,7 @@ class HealthReporterTest {
                 new UnitState(ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, "exit-code", 1, 0);
         assertNode(
                 DEGRADED,
-                "etcd.service is failed (Result: exit-code). See: journalctl -u etcd.service -n 50",
+                "etcd.service has failed (Result: exit-code). See: journalctl -u etcd.service -n 50",
                 threeMembers().unit(Optional.of(failed)));
         assertNode(
                 DEGRADED,

@@ -58,7 +58,7 @@ class UnitHistoryTest {
         assertEquals("2026-11-23T12:00:00Z", change.detectedAt());
         assertEquals(
                 "etcd.service on host1 was restarted outside the agent (manually, by a package, or after"
-                        + " etcd exited). See: etcd-agentctl status; journalctl -u etcd.service -n 50",
+                        + " etcd exited). See: journalctl -u etcd.service -n 50",
                 change.message());
         assertEquals(Optional.of(change), history.externalChange());
     }

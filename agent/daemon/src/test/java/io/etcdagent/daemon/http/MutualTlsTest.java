@@ -70,7 +70,7 @@ class MutualTlsTest {
                 .readUntil("}");
 
         assertTrue(response.startsWith("HTTP/1.1 403 "), response);
-        assertTrue(response.contains("has the role none. Roles are assigned by ETCD_AGENT_REMOTE_OBSERVE"), response);
+        assertTrue(response.contains("has the role 'none'. Roles are assigned by the ETCD_AGENT_REMOTE_*"), response);
         assertEquals(1, audit.lines().size(), audit.lines()::toString);
         String line = audit.lines().get(0);
         assertTrue(line.startsWith("certificate \"x\\\" (cn:operator) from "), line);
@@ -87,9 +87,7 @@ class MutualTlsTest {
         assertTrue(response.startsWith("HTTP/1.1 202 "), response);
         Caller caller = server.api.startCalls.remove().caller();
         assertEquals(Role.OPERATE, caller.role());
-        assertTrue(
-                caller.name().matches("certificate \"operator\" \\(cn:operator\\) from 127\\.[0-9.]+:[0-9]+"),
-                caller.name());
+        assertTrue(caller.name().matches("certificate \"operator\" from 127\\.[0-9.]+:[0-9]+"), caller.name());
         assertTrue(audit.lines().get(0).startsWith(caller.name() + " role=operate POST "), audit.lines()::toString);
     }
 }

@@ -122,7 +122,7 @@ class TlsListenerLimitsTest {
 
         TlsClient second = connect(operator);
         assertBusy(
-                "open streams for certificate \\\"operator\\\" (cn:operator) (limit: 1)",
+                "open streams for certificate \\\"operator\\\" (limit: 1)",
                 second.send(EVENTS).readUntil("}"));
         connect(client("observer")).send(EVENTS).readUntil("\r\n\r\n");
         nextSubscription();

@@ -256,7 +256,7 @@ final class RolloutTest {
 
         assertEquals(RequestRefusedException.Reason.CONFLICT, exception.reason());
         assertEquals(
-                "Rolling restart r1 has already ended (aborted) and cannot be changed.",
+                "Rolling restart r1 has already been aborted.",
                 exception.notice().summary());
         assertSame(aborted, aborted.transitionTo(RolloutState.ABORTED, "uid 0", "", "later"));
     }

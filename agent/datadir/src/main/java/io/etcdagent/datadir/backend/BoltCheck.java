@@ -163,7 +163,7 @@ public final class BoltCheck {
         });
         boolean matches = checksum.mismatch().isEmpty();
         if (!matches) {
-            report(end - 1, "checksum mismatch: the snapshot was modified after it was taken");
+            report(end - 1, "snapshot checksum mismatch");
         }
         return Optional.of(matches);
     }

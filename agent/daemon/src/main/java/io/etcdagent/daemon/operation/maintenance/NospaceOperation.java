@@ -245,21 +245,25 @@ final class NospaceOperation extends Operation {
         String order = members.stream()
                 .map(observation -> observation.member().label())
                 .collect(Collectors.joining(", then "));
-        run.reportProgress("alarms: " + alarms + "; quota: " + describeQuota(configuredQuota));
-        run.reportProgress("database files: " + sizes);
-        run.reportProgress("plan: compact the history up to revision " + compactRevision(latestRevision) + " (latest: "
-                + latestRevision
-                + "). Current values are kept. Older revisions are deleted permanently,"
-                + " so reads and watches that need them will fail");
-        run.reportProgress("plan: defragment " + order + ". Each member is unresponsive while it is being defragmented."
-                + " If the first member's database does not shrink well below the quota, the others are skipped");
+        if (run.request().dryRun()) {
+            run.reportProgress("alarms: " + alarms + "; quota: " + describeQuota(configuredQuota));
+            run.reportProgress("database files: " + sizes);
+            run.reportProgress("would compact the history up to revision " + compactRevision(latestRevision)
+                    + " (latest: " + latestRevision + "), after which reads and watches of older revisions fail");
+            run.reportProgress(
+                    "would defragment " + order + "; a member is unresponsive while it is being defragmented");
+            if (members.size() > 1) {
+                run.reportProgress(
+                        "would skip the other members if the first database does not shrink well below the quota");
+            }
+            run.reportProgress("would disarm the alarms and test a write on every member");
+        }
         // Only a warning here: compaction reduces the required space, so the gate is evaluated after it.
         Gate.failed(members.stream()
                         .map(member -> checkDiskSpace(member, cluster))
                         .toList())
                 .forEach(gate -> run.reportProgress(
-                        "plan: one member will be skipped unless compaction frees enough space: " + gate.evidence()));
-        run.reportProgress("plan: disarm the alarms and test a write on every member");
+                        "one member will be skipped unless compaction frees enough space: " + gate.evidence()));
     }
 
     private static String describeQuota(OptionalLong quota) {
@@ -324,7 +328,7 @@ final class NospaceOperation extends Operation {
 
     /** Defragments the voters one at a time, and returns the number of defragmented members. */
     private int defragmentAll() throws OperationAbortedException, InterruptedException {
-        enterPhaseAfterCompaction(Phase.DEFRAGMENT, "processing the members one at a time");
+        enterPhaseAfterCompaction(Phase.DEFRAGMENT, "checking which members to defragment");
         Set<MemberId> visited = new HashSet<>();
         int defragmentedCount = 0;
         while (true) {

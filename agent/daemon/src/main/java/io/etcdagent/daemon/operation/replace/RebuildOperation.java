@@ -68,9 +68,8 @@ final class RebuildOperation extends Operation {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
 
     private static final String NO_BUMP_WARNING =
-            "Revisions may repeat, because the installed restore tool cannot bump the revision"
-                    + " (requires etcd 3.4.27 or 3.5.10). Restart every client that watches etcd, such as"
-                    + " kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
+            "The revision was not bumped (requires etcd 3.4.27 or 3.5.10), so watch clients may miss changes."
+                    + " Restart all of them, including kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
     private final LocalEtcd localEtcd;
     private final Coordination coordination;
@@ -329,8 +328,8 @@ final class RebuildOperation extends Operation {
                     OperationState.SUCCEEDED,
                     Notice.of(summary + ".")
                             .withDetails(details)
-                            .withDetail("Keep the lost hosts powered off, or disable etcd on them:"
-                                    + " together they could revive the old cluster.")
+                            .withDetail("Keep the lost hosts powered off, or disable etcd on them,"
+                                    + " so that the old cluster cannot regain its quorum.")
                             .withNext("On each other host, run", OtherClusters.JOIN_COMMAND));
         }
         return OperationResult.of(
@@ -429,16 +428,14 @@ final class RebuildOperation extends Operation {
         evidence.context().peers().forEach(peer -> events.reportProgress(peer.describe()));
         List<GateView> gates = checkGates(evidence);
         if (Gate.failed(gates).isEmpty()) {
-            events.enterPhase(
-                    Phase.STOP,
-                    "would stop etcd and restore " + evidence.context().source().description() + "; "
-                            + describeLoss(evidence));
+            events.enterPhase(Phase.STOP, "would stop etcd and restore the data; " + describeLoss(evidence));
             try {
                 events.reportProgress(
                         restoredData.canBumpRevision()
                                 ? "would bump the revision and mark it as compacted,"
                                         + " so that watch clients resynchronize"
-                                : NO_BUMP_WARNING);
+                                : "would not bump the revision (requires etcd 3.4.27 or 3.5.10),"
+                                        + " so all watch clients would need a restart");
             } catch (IOException e) {
                 return OperationResult.of(
                                 OperationState.FAILED,
