@@ -16,8 +16,9 @@ and the package on hosts with a real systemd, with etcd 3.4 and 3.5. Takes about
 the native binary has to be rebuilt.
 
   --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
-               the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; regression tests
-               for issues reported by operators; concurrent and interrupted quickstarts. Takes about 45 minutes.
+               the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
+               unit layout, power cuts and membership changes; regression tests for issues reported by operators;
+               concurrent and interrupted quickstarts. Takes about 55 minutes.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. The fault matrix, the
                quickstart and the host tests use the output of the jobs "build" and "packages", so rerun those first
                after a change. Arguments select part of a job, for example:
@@ -54,6 +55,10 @@ always  hosts  kubespray        7  root,packages,fetch
 all     hosts  five-hosts      10  root,packages,fetch
 all     hosts  etcd-3.3         6  root,packages,fetch
 all     hosts  etcd-3.7         9  root,packages,fetch
+all     hosts  layouts          7  root,packages,fetch
+all     hosts  power-cuts      12  root,packages,fetch
+all     hosts  membership-3.4   6  root,packages,fetch
+all     hosts  membership-3.7   6  root,packages,fetch
 all     hosts  regressions      9  root,packages,fetch
 all     any    faults          26  build,fetch
 short   hosts  quickstart       4  build,fetch
@@ -134,6 +139,10 @@ job_five-hosts() {
 }
 job_etcd-3.3() { run_host_tests_with 3.3 rolling_restart_under_load; }
 job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
+job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
+job_power-cuts() { run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
+job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
+job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }
 
 # run_host_tests_with ETCD ARGUMENTS…: skips the job if that etcd version is unavailable. 3.3 is only in an old
 # Debian release, and building 3.6 or 3.7 requires Go.

@@ -48,9 +48,9 @@ cluster_is_idle() {
         output="$name: $(api "$name" /v1/operations)"
         ! grep -q '"state":"running"' <<<"$output" || return 1
     done
-    output="lock: $(api host1 /v1/lock)"
+    output="lock: $(api "${cluster_hosts[0]}" /v1/lock)"
     [ "$output" = 'lock: {"queue":[]}' ] || return 1
-    output="rollout: $(rollout_state host1)"
+    output="rollout: $(rollout_state "${cluster_hosts[0]}")"
     [[ $output != *running && $output != *paused ]]
 }
 
@@ -176,16 +176,12 @@ restart_until_breakpoint() {
 
 # Starts the workload and the outage observer that all scenarios share. They run outside the hosts until teardown.
 start_observer() {
-    local arguments=("$ca_directory") name
-    for name in "${cluster_hosts[@]}"; do
-        arguments+=("$name" "$(host_address "$name")" "$hosts_work/$name/init")
-    done
     mkfifo "$hosts_work/observer.in" "$hosts_work/observer.out"
     (
         # shellcheck disable=SC2046 # split into options
         exec ip netns exec "$bridge_netns" "$JAVA_HOME/bin/java" $(java_options) -XX:+UseSerialGC -Xmx256m -XX:-UsePerfData \
             -XX:TieredStopAtLevel=1 -cp "$root/packaging/target/classes:$root/packaging/target/image/lib/*:$root/packaging/target/quickstart-lib/*" \
-            io.etcdagent.packaging.quickstart.HostObserver "${arguments[@]}"
+            io.etcdagent.packaging.quickstart.HostObserver "$ca_directory" "$hosts_work/members" "${all_addresses[@]}"
     ) <"$hosts_work/observer.in" >"$hosts_work/observer.out" 2>"$hosts_work/observer.err" &
     observer_pid=$!
     exec 8>"$hosts_work/observer.in" 9<"$hosts_work/observer.out"
@@ -207,6 +203,18 @@ read_observer_until() {
         if [[ $line = reported* ]]; then report=; else report+=${report:+$'\n'}$line; fi
     done
     fail "the observer stopped responding: $report $(tail -n 5 "$hosts_work/observer.err")"
+}
+
+# verify_report HOST…: collects and prints a report, in which exactly these members must have been down.
+verify_report() {
+    collect_report || return 1
+    log "    ${report//$'\n'/$'\n    '}"
+    assert_outages "$@" && assert_one_cluster "$other_cluster_id"
+}
+
+# assert_one_cluster [ID]: fails unless exactly one cluster was served, apart from the one with this ID.
+assert_one_cluster() {
+    [ "$(awk -v ignored="${1:-}" '$1 == "cluster" && $2 != ignored' <<<"$report" | wc -l)" = 1 ] || fail "expected exactly one cluster"
 }
 
 # assert_outages HOST…: fails unless exactly these members were down, never two at once, and no acknowledged write was

@@ -6,18 +6,32 @@
 # cluster_create LAYOUT N ETCD: creates host1 to hostN. LAYOUT is debian or kubespray. ETCD is a directory with the
 # etcd binaries, or "packaged" for those in the base image.
 cluster_create() {
-    local layout=$1 count=$2 etcd=$3 number name
-    cluster_layout=$layout
-    cluster_hosts=()
-    for ((number = 1; number <= count; number++)); do cluster_hosts+=("host$number"); done
+    local number name names=()
+    cluster_layout=$1
+    cluster_binaries=$3
+    for ((number = 1; number <= $2; number++)); do names+=("host$number"); done
+    set_cluster_hosts "${names[@]}"
     create_ca
     for name in "${cluster_hosts[@]}"; do
-        host_create "$name" "${name#host}" || return 1
-        install_certificates "$name"
-        [ "$etcd" = packaged ] || install_etcd "$name" "$etcd"
-        "layout_$layout" "$name"
+        create_etcd_host "$name" && "layout_$cluster_layout" "$name" || return 1
     done
 }
+
+# create_etcd_host NAME: creates a host with etcd and its certificates, but without etcd settings.
+create_etcd_host() {
+    host_create "$1" "${1#host}" && install_certificates "$1" || return 1
+    [ "$cluster_binaries" = packaged ] || install_etcd "$1" "$cluster_binaries"
+}
+
+# set_cluster_hosts NAME…: records the hosts that are members, for the observer and for later scenarios.
+set_cluster_hosts() {
+    local name
+    cluster_hosts=("$@")
+    for name; do printf '%s %s %s\n' "$name" "$(host_address "$name")" "$hosts_work/$name/init"; done >"$hosts_work/members"
+}
+
+# Scenarios run in subshells, so their changes to $cluster_hosts have to be read from the file.
+load_cluster_hosts() { mapfile -t cluster_hosts < <(cut -d ' ' -f 1 "$hosts_work/members"); }
 
 # The CA is created only once, so that running clients also trust recreated hosts.
 create_ca() {
@@ -59,10 +73,14 @@ install_etcd() {
     [ ! -x "$2/etcdutl" ] || install -m 0755 "$2/etcdutl" "$(host_root "$1")/usr/bin/etcdutl"
 }
 
+# member_settings NAME [PEER…]: prints etcd's settings as environment variables. The initial cluster consists of the
+# peers, by default all members.
 member_settings() {
     local name=$1 address peer peers=()
+    shift
+    [ $# -gt 0 ] || set -- "${cluster_hosts[@]}"
     address=$(host_address "$name")
-    for peer in "${cluster_hosts[@]}"; do peers+=("$peer=https://$(host_address "$peer"):2380"); done
+    for peer; do peers+=("$peer=https://$(host_address "$peer"):2380"); done
     cat <<END
 ETCD_NAME=$name
 ETCD_LISTEN_CLIENT_URLS=https://$address:2379,https://127.0.0.1:2379

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Creates test hosts: containers with a real systemd and their own file system, network and PID namespaces, connected
 # by a private bridge. Sourced after setup.sh and base.sh.
-# shellcheck disable=SC2154 # cluster_hosts is set by cluster.sh
+# shellcheck disable=SC2034,SC2154 # variables are shared with the other libraries
 
 # All files of a run are in one directory, and its namespaces are named after the run ID.
 hosts_setup() {
@@ -16,7 +16,8 @@ hosts_setup() {
     hosts_base=$(base_directory) || die "cannot build the base image"
     ip netns add "$bridge_netns"
     ip -n "$bridge_netns" link set lo up
-    ip -n "$bridge_netns" link add br0 type bridge
+    # Without its own MAC address, the bridge would use that of a port and change it when that host is destroyed.
+    ip -n "$bridge_netns" link add br0 address 02:00:00:00:00:ff type bridge
     ip -n "$bridge_netns" addr add 10.77.0.1/24 dev br0
     ip -n "$bridge_netns" link set br0 up
 }
@@ -58,14 +59,15 @@ host_create() {
     printf '%s\n' "$name" >"$directory/root/etc/hostname"
     {
         printf '127.0.0.1 localhost\n'
-        for peer in 1 2 3 4 5; do printf '10.77.0.1%s host%s\n' "$peer" "$peer"; done
+        for peer in 1 2 3 4 5 6 7 8; do printf '10.77.0.1%s host%s\n' "$peer" "$peer"; done
     } >"$directory/root/etc/hosts"
     ip netns add "$netns"
     ip -n "$netns" link set lo up
     ip link add "e$run_id$number" netns "$netns" type veth peer name "$name" netns "$bridge_netns"
     ip -n "$netns" link set "e$run_id$number" name eth0
     ip -n "$netns" addr add "10.77.0.1$number/24" dev eth0
-    ip -n "$netns" link set eth0 up
+    # A recreated host keeps its MAC address, so that the ARP caches of the others stay valid.
+    ip -n "$netns" link set eth0 address "02:00:00:00:00:0$number" up
     ip -n "$bridge_netns" link set "$name" master br0
     ip -n "$bridge_netns" link set "$name" up
 }
@@ -82,7 +84,16 @@ host_destroy() {
 }
 
 host_root() { printf '%s\n' "$hosts_work/$1/root"; }
-host_address() { printf '10.77.0.1%s\n' "${1#host}"; }
+host_address() { cat "$hosts_work/$1/address" 2>/dev/null || printf '10.77.0.1%s\n' "${1#host}"; }
+
+# The addresses of host1 to host8, and a spare one for host_change_address.
+all_addresses=(10.77.0.1{1..9})
+
+# host_change_address NAME ADDRESS: replaces the address of a host.
+host_change_address() {
+    ip -n "ea-$run_id-$1" addr flush dev eth0 && ip -n "ea-$run_id-$1" addr add "$2/24" dev eth0 &&
+        printf '%s\n' "$2" >"$hosts_work/$1/address"
+}
 
 # host_boot NAME: returns when systemd has finished booting, or after a minute.
 host_boot() {

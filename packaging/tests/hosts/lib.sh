@@ -19,6 +19,12 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/scenarios.sh"
 # shellcheck source=packaging/tests/hosts/long.sh
 . "$lib_directory/long.sh"
+# shellcheck source=packaging/tests/hosts/layouts.sh
+. "$lib_directory/layouts.sh"
+# shellcheck source=packaging/tests/hosts/membership.sh
+. "$lib_directory/membership.sh"
+# shellcheck source=packaging/tests/hosts/power_cuts.sh
+. "$lib_directory/power_cuts.sh"
 
 # setup_cluster VERSION LAYOUT COUNT: starts the hosts with etcd but without the agent. Exits on failure. Sets
 # variables that the scenarios use.

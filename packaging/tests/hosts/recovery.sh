@@ -18,29 +18,41 @@ leader_and_term() { etcdctl_with_long_timeout "$1" endpoint status -w json | sed
 
 has_applied() { [ "$(status_field "$1" raftAppliedIndex)" -ge "$2" ] 2>/dev/null; }
 
-# roll_back HOST: restores the member's data from an earlier copy, so that it loses entries that it has acknowledged.
-# It panics on the next message from the leader, which still tracks those entries. A new leader would not, so the
-# leader must not change.
+# roll_back HOST [DIRECTORY…]: replaces the directories, by default /var/lib/etcd, with earlier copies, so that the
+# member loses entries that it has acknowledged. It panics on the next message from the leader, which still tracks those
+# entries. A new leader would not, so the leader must not change.
 roll_back() {
-    local name=$1 directory initial_term leader cursor
-    directory=$(data_directory)
+    local name=$1 directory initial_term leader
+    shift
+    [ $# -gt 0 ] || set -- /var/lib/etcd
     leader=$(leader_host) || { log "no leader"; return 1; }
     [ "$leader" != "$name" ] || { log "$name is the leader: stopping it would cause an election"; return 1; }
     initial_term=$(leader_and_term "$leader") && [ -n "$initial_term" ] || return 1
     on_host "$name" systemctl stop etcd || return 1
-    # shellcheck disable=SC2016 # expanded on the test host
-    on_host "$name" sh -c 'rm -rf "$1" && cp -a "$2" "$1"' sh /var/lib/disk-snapshot "$directory" || return 1
+    for directory; do on_host "$name" cp -aT "$directory" "/var/lib/snapshot-${directory##*/}" || return 1; done
     on_host "$name" systemctl start etcd && await 60 member_is_healthy "$name" || return 1
     write_filler_keys "$leader" && await 60 has_applied "$name" "$(status_field "$leader" raftAppliedIndex)" || return 1
     on_host "$name" systemctl stop etcd || return 1
-    # Keep the directory itself, because the agent's sandbox has it bind-mounted. This matters only in the test:
-    # a real disk is restored while the host is off.
-    # shellcheck disable=SC2016
-    on_host "$name" sh -c 'rm -rf "$2/member" && mv "$1/member" "$2/member"' sh /var/lib/disk-snapshot "$directory" || return 1
-    cursor=$(journal_cursor "$name")
-    on_host "$name" systemctl start --no-block etcd || return 1
-    await 60 panicked_since "$name" "$cursor" || { log "$name did not panic: $(on_host "$name" journalctl -u etcd -n 5 --no-pager)"; return 1; }
+    for directory; do replace_directory "$name" "$directory" "/var/lib/snapshot-${directory##*/}" || return 1; done
+    start_and_await_panic "$name" || return 1
     [ "$(leader_and_term "$leader")" = "$initial_term" ] || { log "the leader changed during the rollback"; return 1; }
+}
+
+# replace_directory HOST DIRECTORY REPLACEMENT: a mount point gets a new file system, like a volume that is restored.
+replace_directory() {
+    # shellcheck disable=SC2016 # expanded on the test host
+    on_host "$1" sh -c 'if mountpoint -q "$1"; then
+            umount "$1" && mount -t tmpfs volume "$1" && cp -aT "$2" "$1" && rm -r "$2"
+        else
+            rm -r "$1" && mv "$2" "$1"
+        fi' sh "$2" "$3"
+}
+
+start_and_await_panic() {
+    local cursor
+    cursor=$(journal_cursor "$1")
+    on_host "$1" sh -c 'systemctl reset-failed etcd; systemctl start --no-block etcd' || return 1
+    await 60 panicked_since "$1" "$cursor" || fail "$1 did not panic: $(on_host "$1" journalctl -u etcd -n 5 --no-pager)"
 }
 
 # Writes a few keys, so that the Raft log is ahead of the disk snapshot even on an idle cluster.
@@ -70,7 +82,7 @@ hashkv() {
 # Compares the hashes of all members at a common revision.
 hashes_are_equal() {
     local name revision hashes=''
-    revision=$(etcdctl_with_long_timeout host1 get --consistency=l /health-probe -w json | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
+    revision=$(etcdctl_with_long_timeout "${cluster_hosts[0]}" get --consistency=l /health-probe -w json | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
     for name in "${cluster_hosts[@]}"; do
         await 30 has_hash "$name" "$revision" || fail "$name has no hash at revision $revision" || return 1
         hashes+="$(hashkv "$name" "$revision")"$'\n'
@@ -86,7 +98,10 @@ checksums() {
     on_host "$1" sh -c 'cd "$1" && find . -type f -exec sha256sum {} + | sort -k 2' sh "$2"
 }
 
-member_id() { etcdctl_with_long_timeout "$(leader_host)" member list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
+member_id() { member_list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
+
+# Prints the member list, with IDs, names, URLs and learner flags.
+member_list() { etcdctl_with_long_timeout "$(leader_host)" member list; }
 
 # Succeeds if the member is a healthy voter and all members have started. A learner rejects linearizable reads.
 is_healthy_voter() { member_is_healthy "$1" && [ "$(etcdctl_on "$1" member list | grep -c ', started, ')" = "${#cluster_hosts[@]}" ]; }

@@ -3,14 +3,15 @@
 # agents.sh. test.sh runs them, and with --all also those in long.sh.
 #
 # Every scenario starts and ends with a healthy, idle cluster. It lists the members that go down in $expected_down.
-# test.sh checks that exactly those were down, never two at once, and that no acknowledged write was lost.
+# test.sh checks that exactly those were down, never two at once, that no acknowledged write was lost, and that no
+# second cluster was served, other than $other_cluster_id.
 # shellcheck disable=SC2034,SC2046,SC2086,SC2154 # variables are shared with test.sh; lease lists are split intentionally
 
 # Runs first, on hosts that have only etcd installed.
 scenario_install() {
     assert for_each_host install_agent && assert await_idle_cluster && assert exits_with 0 on_host host1 etcd-agent --check-config &&
-        assert exits_with 0 on_host host1 etcd-health.sh && assert output_contains 'cluster is healthy' &&
-        assert exits_with 0 ctl host1 rolling-restart --dry-run
+        assert exits_with 0 on_host host1 etcd-health.sh && assert output_contains 'cluster is healthy' || return 1
+    [ "${#cluster_hosts[@]}" = 1 ] || assert exits_with 0 ctl host1 rolling-restart --dry-run
 }
 
 scenario_least_privilege() {

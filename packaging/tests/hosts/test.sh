@@ -8,7 +8,8 @@ here=$(dirname "$0")
 
 usage() {
     cat <<'END_OF_USAGE'
-usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N] [--all | SCENARIO…]
+usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N]
+                                          [--all | --suite NAME | SCENARIO…]
 
 Boots hosts with a real systemd and one etcd member each, installs the package built by 'mvn -Ppackages package', and
 runs scenarios in sequence under continuous write load. Requires root on Debian. Each run uses its own containers and
@@ -18,10 +19,11 @@ By default, runs the short scenarios in scenarios.sh (about 5 minutes). With the
 layout-dependent scenarios, even with --all (about 3 minutes). The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
+  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership or power_cuts; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
-  --hosts N        number of hosts, from 3 to 5; the default is 3
+  --hosts N        number of hosts, from 3 to 5, or 1 for the suite membership; the default is 3
   --limit MINUTES  timeout of the whole run; scenarios not run by then fail; the default is 40
   --list           only print the names of the scenarios
 
@@ -36,6 +38,9 @@ scenarios_in() { sed -n 's/^scenario_\([a-z0-9_]*\)() {$/\1/p' "$here/$1"; }
 all_scenarios() {
     scenarios_in scenarios.sh | head -n -1
     scenarios_in long.sh
+    scenarios_in layouts.sh
+    scenarios_in power_cuts.sh
+    scenarios_in membership.sh
     scenarios_in scenarios.sh | tail -n 1
 }
 
@@ -43,19 +48,24 @@ all_scenarios() {
 selected_scenarios() {
     if [ "${#names[@]}" -gt 0 ]; then
         all_scenarios | grep -Fx "$(printf '%s\n' install "${names[@]}")"
+    elif [ -n "$suite" ]; then
+        echo install
+        scenarios_in "$suite.sh"
     elif [ "$1" = kubespray ]; then
         all_scenarios | grep -Fx -e install -e least_privilege -e rolling_restart_under_load \
             -e recover_rolled_back_member -e rebuild_from_last_disk
     elif [ "$all" = yes ]; then
+        scenarios_in scenarios.sh | head -n -1
         # This scenario upgrades from 3.4.
-        all_scenarios | if [ "$2" = 3.4 ]; then cat; else grep -v '^upgrade_'; fi
+        scenarios_in long.sh | if [ "$2" = 3.4 ]; then cat; else grep -v '^upgrade_'; fi
+        scenarios_in scenarios.sh | tail -n 1
     else
         scenarios_in scenarios.sh
     fi
 }
 
 # Timeout of each scenario, in seconds.
-scenario_timeout=300
+scenario_timeout=${SCENARIO_TIMEOUT:-300}
 
 run_scenario() {
     local start_time=$SECONDS
@@ -65,7 +75,8 @@ run_scenario() {
         return 1
     fi
     log "--- $1"
-    if run_with_timeout "$(remaining_seconds $scenario_timeout)" run_and_verify "$1"; then
+    load_cluster_hosts
+    if run_with_timeout "$(remaining_seconds "$scenario_timeout")" run_and_verify "$1"; then
         log "    passed, $((SECONDS - start_time)) s"
     else
         log "FAILED: $1, $((SECONDS - start_time)) s"
@@ -83,18 +94,16 @@ remaining_seconds() {
 
 # run_and_verify SCENARIO: runs the scenario and checks the invariants that apply to all scenarios.
 run_and_verify() {
-    local expected_down=() final_check=cluster_is_idle status=0
+    local expected_down=() other_cluster_id='' final_check=cluster_is_idle status=0
     collect_report || return 1
     "scenario_$1" && { await 120 "$final_check" || fail "the cluster did not become healthy and idle: $output"; } || status=1
-    collect_report || status=1
-    log "    ${report//$'\n'/$'\n    '}"
-    assert_outages "${expected_down[@]}" && [ "$status" = 0 ]
+    verify_report "${expected_down[@]}" && [ "$status" = 0 ]
 }
 
 # Prints the state of the hosts for debugging.
 print_host_state() {
     local name
-    for name in "${cluster_hosts[@]}"; do
+    for name in $(all_hosts); do
         log "    === $name"
         on_host "$name" systemctl status etcd etcd-agent etcd-agent-rescue.timer --no-pager -n 0 2>&1 | grep -E '●|Active|Status' >&2
         on_host "$name" journalctl --no-pager -o short-precise -n 15 -u etcd-agent | cut -c1-240 >&2
@@ -104,27 +113,27 @@ print_host_state() {
 # Replaces all hosts, so that a failed scenario does not affect the next one.
 recreate_hosts() {
     local name
-    for name in "${cluster_hosts[@]}"; do host_destroy "$name"; done
-    cluster_create "$layout" "$count" "$etcd_binaries" && cluster_boot && for_each_host install_agent && await_idle_cluster
+    for name in $(all_hosts); do host_destroy "$name"; done
+    cluster_create "$layout" "$((count < 3 ? 3 : count))" "$etcd_binaries" && cluster_boot && for_each_host install_agent && await_idle_cluster
 }
 
 main() {
-    local version=3.4 layout=debian count=3 limit=40 all='' names=() name selected start_time=$SECONDS
+    local version=3.4 layout=debian count=3 limit=40 all='' suite='' names=() name selected start_time=$SECONDS
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
             --list) all_scenarios; exit 0 ;;
             --all) all=yes; shift ;;
-            --etcd | --layout | --hosts | --limit)
+            --etcd | --layout | --hosts | --limit | --suite)
                 [ $# -ge 2 ] || die "$1 needs a value"
-                case $1 in --etcd) version=$2 ;; --layout) layout=$2 ;; --hosts) count=$2 ;; --limit) limit=$2 ;; esac
+                case $1 in --etcd) version=$2 ;; --layout) layout=$2 ;; --hosts) count=$2 ;; --limit) limit=$2 ;; --suite) suite=$2 ;; esac
                 shift 2
                 ;;
             -*) usage >&2; exit 2 ;;
             *) declare -F "scenario_$1" >/dev/null || die "unknown scenario $1; see --list"; names+=("$1"); shift ;;
         esac
     done
-    [[ $count = [3-5] && $layout = @(debian|kubespray) ]] || { usage >&2; exit 2; }
+    [[ $count = [13-5] && $layout = @(debian|kubespray) && $suite = ?(layouts|membership|power_cuts) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     setup_cluster "$version" "$layout" "$count"

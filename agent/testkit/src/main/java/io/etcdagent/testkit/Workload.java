@@ -109,8 +109,25 @@ public final class Workload implements AutoCloseable {
      */
     public List<LostWrite> stopAndFindLostWrites() {
         stop();
+        return findLostWrites(members);
+    }
+
+    /** Like {@link #stopAndFindLostWrites()}, but reads from the given members, for use after a membership change. */
+    public List<LostWrite> stopAndFindLostWrites(List<URI> endpoints, Optional<SslContext> tls) {
+        stop();
+        List<Member> currentMembers = endpoints.stream()
+                .map(endpoint -> Member.connect(endpoint, tls))
+                .toList();
+        try {
+            return findLostWrites(currentMembers);
+        } finally {
+            currentMembers.forEach(member -> member.channel().shutdownNow());
+        }
+    }
+
+    private List<LostWrite> findLostWrites(List<Member> sources) {
         List<LostWrite> lostWrites = new ArrayList<>();
-        for (Member member : members) {
+        for (Member member : sources) {
             member.channel().resetConnectBackoff();
             writers.forEach(writer -> lostWrites.addAll(writer.findLostWrites(member)));
         }

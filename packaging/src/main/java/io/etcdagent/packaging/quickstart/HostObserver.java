@@ -1,5 +1,6 @@
 package io.etcdagent.packaging.quickstart;
 
+import io.etcdagent.testkit.ClusterIdObserver;
 import io.etcdagent.testkit.Outage;
 import io.etcdagent.testkit.OutageObserver;
 import io.etcdagent.testkit.OutageObserver.Host;
@@ -11,11 +12,12 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * Writes to a cluster of test hosts and observes its members from outside, until standard input is closed. Prints
@@ -27,6 +29,7 @@ import java.util.Optional;
  * stall 312 ms
  * down host1 from 2.310 s to 3.870 s
  * overlap host1 and host2
+ * cluster 8e9e05c52164694d on 10.77.0.11 10.77.0.12
  * reported LINE
  * </pre>
  *
@@ -34,8 +37,9 @@ import java.util.Optional;
  * three lines. After each report the writers reconnect with the current certificates. An outage appears in every report
  * whose period it overlaps.
  *
- * <p>Arguments: the certificate directory, then NAME ADDRESS FILE for each member. FILE contains the PID of the host's
- * init process, and is missing while the host is down.
+ * <p>Arguments: the certificate directory, the members file, and the addresses on which to watch for cluster IDs. The
+ * members file has a line NAME ADDRESS FILE for each member, and is read again for each report. FILE contains the PID
+ * of the host's init process, and is missing while the host is down.
  */
 final class HostObserver {
 
@@ -48,36 +52,60 @@ final class HostObserver {
     private HostObserver() {}
 
     public static void main(String[] args) throws IOException {
-        List<Host> hosts = new ArrayList<>();
-        List<URI> endpoints = new ArrayList<>();
-        for (int i = 1; i < args.length; i += 3) {
-            String address = args[i + 1];
-            hosts.add(new Host(args[i], Path.of(args[i + 2]), URI.create("http://" + address + ":2381")));
-            endpoints.add(URI.create("https://" + address + ":2379"));
-        }
+        Path certificates = Path.of(args[0]);
+        Path membersFile = Path.of(args[1]);
+        List<URI> watchedEndpoints =
+                Stream.of(args).skip(2).map(HostObserver::clientUrl).toList();
         BufferedReader requests = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+        List<Host> hosts = readHosts(membersFile);
         long startNanos = System.nanoTime();
-        try (OutageObserver observer = OutageObserver.forHosts(hosts)) {
-            boolean first = true;
-            String request = "";
-            while (request != null) {
-                Duration reportStart = Duration.ofNanos(System.nanoTime() - startNanos);
-                Optional<SslContext> tls = Optional.of(createTlsContext(Path.of(args[0])));
-                try (Workload workload = Workload.start(endpoints, WRITERS, tls, WRITE_INTERVAL)) {
-                    if (first) {
-                        workload.awaitMoreWrites(25, TIMEOUT);
-                        System.out.println("ready");
-                        first = false;
-                    }
-                    request = requests.readLine();
-                    if (request != null) {
-                        printWrites(workload);
-                        printOutages(observer.outages(), reportStart);
-                        System.out.println("reported " + request);
-                    }
+        OutageObserver observer = OutageObserver.forHosts(hosts);
+        String request = null;
+        while (true) {
+            Duration reportStart = Duration.ofNanos(System.nanoTime() - startNanos);
+            SslContext tls = createTlsContext(certificates);
+            try (Workload workload = Workload.start(clientUrls(hosts), WRITERS, Optional.of(tls), WRITE_INTERVAL);
+                    ClusterIdObserver clusterIds = new ClusterIdObserver(watchedEndpoints, tls)) {
+                if (request == null) {
+                    workload.awaitMoreWrites(25, TIMEOUT);
+                    System.out.println("ready");
                 }
+                request = requests.readLine();
+                if (request == null) {
+                    observer.close();
+                    return;
+                }
+                List<Host> currentHosts = readHosts(membersFile);
+                printWrites(workload, clientUrls(currentHosts), tls);
+                printOutages(observer.outages(), reportStart);
+                clusterIds
+                        .servingHosts()
+                        .forEach((id, addresses) ->
+                                System.out.println("cluster " + id + " on " + String.join(" ", addresses)));
+                if (!currentHosts.equals(hosts)) {
+                    hosts = currentHosts;
+                    observer.close();
+                    startNanos = System.nanoTime();
+                    observer = OutageObserver.forHosts(hosts);
+                }
+                System.out.println("reported " + request);
             }
         }
+    }
+
+    private static List<Host> readHosts(Path membersFile) throws IOException {
+        return Files.readAllLines(membersFile).stream()
+                .map(line -> line.split(" ", 3))
+                .map(fields -> new Host(fields[0], Path.of(fields[2]), URI.create("http://" + fields[1] + ":2381")))
+                .toList();
+    }
+
+    private static List<URI> clientUrls(List<Host> hosts) {
+        return hosts.stream().map(host -> clientUrl(host.metrics().getHost())).toList();
+    }
+
+    private static URI clientUrl(String address) {
+        return URI.create("https://" + address + ":2379");
     }
 
     private static SslContext createTlsContext(Path directory) throws IOException {
@@ -89,9 +117,10 @@ final class HostObserver {
                 .build();
     }
 
-    private static void printWrites(Workload workload) {
+    private static void printWrites(Workload workload, List<URI> endpoints, SslContext tls) {
         try {
-            int lost = workload.stopAndFindLostWrites().size();
+            int lost =
+                    workload.stopAndFindLostWrites(endpoints, Optional.of(tls)).size();
             System.out.println("writes " + workload.acknowledgedCount());
             System.out.println("lost " + lost);
             System.out.println("stall " + workload.maxStall().toMillis() + " ms");

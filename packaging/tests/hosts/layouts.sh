@@ -1,0 +1,153 @@
+# shellcheck shell=bash
+# Host scenarios that recover a member on each way of setting up etcd's unit and disks. Sourced after scenarios.sh, whose
+# conventions apply. Each scenario switches one follower to its layout.
+# shellcheck disable=SC2016,SC2034,SC2154 # variables expand on the test host, or are shared with test.sh
+
+scenario_recover_with_environment_file() {
+    select_victim && assert switch_layout environment_file && assert recover_from_rollback
+}
+
+scenario_recover_with_shell() {
+    select_victim && assert switch_layout shell && assert recover_from_rollback
+}
+
+scenario_recover_with_flags() {
+    select_victim && assert switch_layout flags && assert recover_from_rollback
+}
+
+scenario_recover_with_config_file() {
+    select_victim && assert switch_layout config_file && assert recover_from_rollback
+}
+
+scenario_recover_with_authentication() {
+    select_victim && assert enable_authentication && assert switch_layout config_file && assert recover_from_rollback &&
+        assert exits_with 0 etcdctl_with_long_timeout "$(leader_host)" auth disable
+}
+
+scenario_recover_with_separate_wal_directory() {
+    local wal=/srv/etcd/wal
+    select_victim && assert on_host "$victim" install -d -o etcd -g etcd -m 0700 /srv/etcd &&
+        assert move_while_stopped "$(data_directory)/member/wal" "$wal" && assert switch_layout flags "ETCD_WAL_DIR=$wal" &&
+        assert recover_from_rollback /var/lib/etcd /srv/etcd && assert on_host "$victim" test ! -e "$(data_directory)/member/wal" &&
+        assert move_while_stopped "$wal" "$(data_directory)/member/wal" && assert switch_layout environment_file
+}
+
+scenario_recover_with_mount_point() {
+    local directory
+    directory=$(data_directory)
+    select_victim && assert move_while_stopped "$directory" /var/lib/etcd-copy &&
+        assert on_host "$victim" sh -c 'mkdir "$1" && mount -t tmpfs volume "$1" && cp -aT "$2" "$1" && mkdir -m 0700 "$1/lost+found"' \
+            sh "$directory" /var/lib/etcd-copy &&
+        assert switch_layout environment_file && assert recover_from_rollback "$directory" || return 1
+    assert on_host "$victim" systemctl stop etcd &&
+        assert on_host "$victim" sh -c 'rm -r "$2" && cp -a "$1" "$2" && umount "$1" && mv -T "$2" "$1"' sh "$directory" /var/lib/etcd-copy &&
+        assert switch_layout environment_file
+}
+
+scenario_recover_refuses_container() {
+    local old_state
+    select_victim && assert on_host "$victim" sh -c 'mkdir /opt/image && mv /usr/bin/etcd /opt/image/' &&
+        assert switch_layout container && assert roll_back "$victim" || return 1
+    old_state=$(member_list && checksums "$victim" /var/lib/etcd)
+    assert exits_with 3 ctl "$victim" recover --yes && assert output_contains 'member add' || return 1
+    [ "$(member_list && checksums "$victim" /var/lib/etcd)" = "$old_state" ] || fail "the refusal changed the members or the data" || return 1
+    assert on_host "$victim" sh -c 'mv /opt/image/etcd /usr/bin/ && rmdir /opt/image' && assert write_layout environment_file &&
+        assert start_and_await_panic "$victim" && assert exits_with 0 ctl "$victim" recover --yes --settle 0
+}
+
+select_victim() {
+    victim=$(first_follower)
+    expected_down=("$victim")
+    [ -n "$victim" ] || fail "no follower"
+}
+
+# recover_from_rollback [DIRECTORY…]: rolls back the directories under the running agent, and recovers immediately.
+recover_from_rollback() {
+    local old_id old_files
+    old_id=$(member_id "$victim")
+    old_files=$(unit_files "$victim")
+    assert roll_back "$victim" "$@" && assert exits_with 0 ctl "$victim" recover --yes --settle 0 && assert is_healthy_voter "$victim" &&
+        assert [ "$(member_id "$victim")" != "$old_id" ] && assert hashes_are_equal || return 1
+    [ "$(unit_files "$victim")" = "$old_files" ] || fail "the unit's files changed: $(diff <(echo "$old_files") <(unit_files "$victim"))"
+}
+
+# Prints the unit with all its drop-ins, and the checksums of its settings files.
+unit_files() { on_host "$1" sh -c 'systemctl cat etcd && find /etc/default/etcd /etc/etcd -type f -exec sha256sum {} + 2>/dev/null'; }
+
+# move_while_stopped SOURCE TARGET: stops etcd on the victim and moves a directory.
+move_while_stopped() { on_host "$victim" systemctl stop etcd && on_host "$victim" mv -T "$1" "$2"; }
+
+# etcd takes the user name from the common name of the client certificate.
+enable_authentication() {
+    local leader user
+    leader=$(leader_host)
+    for user in root client "${cluster_hosts[@]/#/member-}"; do
+        exits_with 0 etcdctl_with_long_timeout "$leader" user add "$user" --no-password &&
+            exits_with 0 etcdctl_with_long_timeout "$leader" user grant-role "$user" root || return 1
+    done
+    exits_with 0 etcdctl_with_long_timeout "$leader" auth enable
+}
+
+# --- Layouts ---------------------------------------------------------------------------------------
+
+# switch_layout LAYOUT [VARIABLE=VALUE…]: restarts the victim with another unit, and adapts its agent to it.
+switch_layout() {
+    on_host "$victim" systemctl stop etcd && write_layout "$@" && on_host "$victim" systemctl start etcd &&
+        await 60 member_is_healthy "$victim" && on_host_quietly "$victim" /usr/lib/etcd-agent/etcd-agent-adapt &&
+        on_host "$victim" systemctl restart etcd-agent && await_idle_cluster
+}
+
+# write_layout LAYOUT [VARIABLE=VALUE…]: replaces the victim's unit and settings. Each layout function reads the
+# settings as environment variables from standard input.
+write_layout() {
+    local directory
+    directory=$(host_root "$victim")
+    rm -rf "$directory"/etc/{default/etcd,etcd,systemd/system/etcd.service}
+    mkdir "$directory/etc/etcd"
+    { member_settings "$victim" && printf '%s\n' "ETCD_DATA_DIR=$(data_directory)" "${@:2}"; } | "write_$1_layout" "$directory" &&
+        on_host "$victim" sh -c 'systemctl daemon-reload && { systemctl reset-failed etcd 2>/dev/null || :; }'
+}
+
+# write_etcd_unit ROOT LINE…
+write_etcd_unit() {
+    printf '%s\n' '[Service]' Type=notify User=etcd "${@:2}" '[Install]' WantedBy=multi-user.target >"$1/etc/systemd/system/etcd.service"
+}
+
+# Debian's own unit.
+write_environment_file_layout() { cat >"$1/etc/default/etcd"; }
+
+# As in Autobase.
+write_shell_layout() {
+    cat >"$1/etc/etcd/etcd.conf"
+    write_etcd_unit "$1" EnvironmentFile=-/etc/etcd/etcd.conf 'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"' Restart=on-failure
+}
+
+# As in kubeasz.
+write_flags_layout() {
+    write_etcd_unit "$1" "ExecStart=/usr/bin/etcd $(to_options | sed 's/^/--/' | paste -sd ' ')" Restart=always RestartSec=15
+}
+
+# As in Pigsty.
+write_config_file_layout() {
+    local options tls='(trusted-ca-file|cert-file|key-file|client-cert-auth)'
+    options=$(to_options | sed 's/=/: /')
+    {
+        grep -Ev "^(peer-)?$tls" <<<"$options"
+        echo 'client-transport-security:'
+        sed -En "s/^$tls/  &/p" <<<"$options"
+        echo 'peer-transport-security:'
+        sed -En "s/^peer-$tls/  \1/p" <<<"$options"
+    } >"$1/etc/etcd/etcd.conf"
+    write_etcd_unit "$1" 'ExecStart=/usr/bin/etcd --config-file /etc/etcd/etcd.conf' Restart=on-failure RestartSec=5
+}
+
+# A stub of a container runtime, which runs etcd from /opt/image as a child process.
+write_container_layout() {
+    cat >"$1/etc/etcd/etcd.conf"
+    printf '#!/bin/sh\n/opt/image/etcd &\nwait $!\n' | install -m 0755 /dev/stdin "$1/usr/local/bin/podman"
+    write_etcd_unit "$1" NotifyAccess=all EnvironmentFile=/etc/etcd/etcd.conf \
+        'ExecStart=/usr/local/bin/podman run --rm --env-file /etc/etcd/etcd.conf -v /var/lib/etcd:/var/lib/etcd example/etcd'
+}
+
+# Converts ETCD_DATA_DIR=VALUE to data-dir=VALUE.
+to_options() { awk '{ i = index($0, "="); name = tolower(substr($0, 6, i - 6)); gsub("_", "-", name); print name substr($0, i) }'; }

@@ -1,0 +1,100 @@
+# shellcheck shell=bash
+# Host scenarios that add, remove, replace and move members. Sourced after scenarios.sh, whose conventions apply. The
+# first scenario can start with one member. Each ends with three, on other hosts than it started with.
+# shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
+
+scenario_grow_and_shrink() {
+    local size leader dead
+    for size in 3 5; do
+        while [ "${#cluster_hosts[@]}" -lt "$size" ]; do assert create_spare_host && assert join_cluster "$spare" || return 1; done
+        assert await_idle_cluster && assert verify_report || return 1
+    done
+    leader=$(leader_host)
+    assert exits_with 0 ctl "$leader" leave --yes && assert forget_member "$leader" && assert stays_out_of_service "$leader" &&
+        assert await_idle_cluster && assert verify_report "$leader" || return 1
+    host_destroy "$leader"
+    dead=$(first_follower)
+    expected_down=("$dead")
+    assert exits_with 3 ctl "$(leader_host)" remove "$dead" --yes || return 1
+    host_crash "$dead"
+    assert exits_with 0 ctl "$(leader_host)" remove "$dead" --yes && assert forget_member "$dead" && host_destroy "$dead"
+}
+
+scenario_replace_dead_host() {
+    local dead
+    dead=$(first_follower)
+    expected_down=("$dead")
+    assert create_spare_host && host_destroy "$dead" && assert join_cluster "$spare" "$dead"
+}
+
+# The replaced member is the leader. The new host has the data of the cluster that Debian's package bootstraps.
+scenario_replace_live_host() {
+    local leader
+    leader=$(leader_host)
+    expected_down=("$leader")
+    assert create_spare_host bootstrapped && assert join_cluster "$spare" "$leader" &&
+        assert on_host "$spare" sh -c 'ls /var/lib/etcd/default/member.*/snap/db >/dev/null' && host_destroy "$leader"
+}
+
+scenario_change_address() {
+    local name old_id old_address old_pid new_address=${all_addresses[-1]}
+    name=$(first_follower)
+    expected_down=("$name")
+    old_id=$(member_id "$name")
+    old_address=$(host_address "$name")
+    old_pid=$(main_pid "$name" etcd-agent)
+    assert host_change_address "$name" "$new_address" && assert install_certificates "$name" &&
+        assert on_host "$name" sed -i "s/$old_address/$new_address/g" /etc/default/etcd || return 1
+    set_cluster_hosts "${cluster_hosts[@]}"
+    assert await 60 health_mentions "$name" 'etcd-agentctl update-peer-url' && assert exits_with 0 ctl "$name" update-peer-url --yes &&
+        assert exits_with 0 member_list && assert output_contains "$old_id, started, $name, https://$new_address:2380, https://$new_address:2379" &&
+        assert await_idle_cluster && assert [ "$(main_pid "$name" etcd-agent)" = "$old_pid" ]
+}
+
+health_mentions() { ctl "$1" health 2>&1 | grep -F "$2" >/dev/null; }
+
+# create_spare_host [bootstrapped]: boots a host with an agent, and stores its name in $spare. Any start of its etcd
+# without data would form a cluster of one. With "bootstrapped", etcd has already done so with its default settings and
+# is still running, as after the installation of Debian's package.
+create_spare_host() {
+    local number
+    for number in 1 2 3 4 5 6 7 8; do
+        spare=host$number
+        [ -e "$hosts_work/$spare" ] || break
+    done
+    create_etcd_host "$spare" && host_boot "$spare" && on_host "$spare" systemctl enable -q etcd || return 1
+    [ $# = 0 ] || on_host "$spare" systemctl start etcd || return 1
+    member_settings "$spare" "$spare" >"$(host_root "$spare")/etc/default/etcd"
+    install_agent "$spare"
+}
+
+# join_cluster HOST [REPLACED]: joins through a member that stays in the cluster.
+join_cluster() {
+    local name old_files
+    for name in "${cluster_hosts[@]}"; do [ "$name" = "${2:-}" ] || break; done
+    old_files=$(unit_files "$1")
+    exits_with 0 ctl "$1" join "https://$(host_address "$name"):2379" ${2:+--replace "$2"} --yes --settle 0 || return 1
+    set_cluster_hosts "${cluster_hosts[@]}" "$1"
+    [ $# = 1 ] || forget_member "$2" || return 1
+    assert is_healthy_voter "$1" && assert hashes_are_equal && assert [ "$(unit_files "$1")" = "$old_files" ]
+}
+
+# forget_member HOST: checks that the host is no longer a member, and removes it from $cluster_hosts.
+forget_member() {
+    local name others=()
+    for name in "${cluster_hosts[@]}"; do [ "$name" = "$1" ] || others+=("$name"); done
+    set_cluster_hosts "${others[@]}"
+    [ "$(member_list | awk -F', ' '{ print $3 }' | sort)" = "$(printf '%s\n' "${others[@]}" | sort)" ] ||
+        fail "expected the members ${others[*]}: $(member_list)"
+}
+
+# Checks that etcd does not start on a host that has left, neither by hand nor at boot.
+stays_out_of_service() {
+    assert on_host "$1" test ! -e "$(data_directory)/member" && assert exits_with 3 on_host "$1" systemctl is-active etcd || return 1
+    on_host_quietly "$1" systemctl start etcd
+    assert exits_with 3 on_host "$1" systemctl is-active etcd && host_crash "$1" && assert host_start "$1" && assert await 60 has_booted "$1" &&
+        assert exits_with 3 on_host "$1" systemctl is-active etcd && assert on_host "$1" test ! -e "$(data_directory)/member"
+}
+
+# A failed etcd unit leaves the system degraded.
+has_booted() { on_host "$1" systemctl is-system-running 2>/dev/null | grep -Ex 'running|degraded' >/dev/null; }
