@@ -136,15 +136,15 @@ scenario_recover_resumes_after_host_crash() {
     # Install the drop-in first: a settings change after the panic would invalidate the diagnosis.
     assert install_breakpoints "$victim" && assert roll_back "$victim" && assert set_breakpoint "$victim" start || return 1
     run_in_background ctl "$victim" recover -y --reason 'host crash test'
-    # etcd is about to start without data.
-    assert await 60 on_host "$victim" test -s "$join_file" && assert await 60 is_at_breakpoint "$victim" || return 1
+    # etcd is about to start with the new data.
+    assert await 60 is_at_breakpoint "$victim" || return 1
     host_crash "$victim"
     wait_for_background
     leader=$(leader_host)
     revoke_leases "$leader" $(lock_leases "$leader")
     assert exits_with 3 ctl "$leader" restart && assert output_contains no-other-disruption || return 1
     # The recovery resumes automatically.
-    assert host_boot "$victim" && assert await_idle_cluster && assert is_healthy_voter "$victim" && assert join_file_is_empty "$victim" && assert hashes_are_equal
+    assert host_boot "$victim" && assert await_idle_cluster && assert is_healthy_voter "$victim" && assert hashes_are_equal
 }
 
 scenario_rolling_reboot_under_load() {
@@ -330,7 +330,7 @@ rebuild() {
     fi
     reported_revision=$(sed -n 's/.* restoring .* (revision \([0-9]*\), Raft index .*/\1/p' <<<"$output")
     join=$(sed -n 's/.*one host at a time: //p' <<<"$output")
-    [ -n "$join" ] || fail "the rebuild printed no join command: $output" || return 1
+    [ "$join" = 'etcd-agentctl recover --yes' ] || fail "the rebuild did not print a plain recover command: $output" || return 1
     for name in "${cluster_hosts[@]:1}"; do exits_with 0 on_host "$name" sh -c "$join" </dev/null || return 1; done
 }
 

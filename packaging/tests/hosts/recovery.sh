@@ -71,9 +71,6 @@ panicked_since() {
         grep -E 'tocommit\([0-9]+\) is out of range \[lastIndex\([0-9]+\)\]' >/dev/null
 }
 
-# The environment file in which the agent passes the join settings to etcd.
-join_file=/var/lib/etcd-agent-join/etcd.env
-
 # hashkv HOST REVISION: prints etcd's hash of the key-value store at the revision.
 hashkv() {
     etcdctl_on "$1" --command-timeout 2m endpoint hashkv --rev "$2" -w json 2>/dev/null | sed -n 's/.*"hash":\([0-9]*\).*/\1/p'
@@ -105,5 +102,3 @@ member_list() { etcdctl_with_long_timeout "$(leader_host)" member list; }
 
 # Succeeds if the member is a healthy voter and all members have started. A learner rejects linearizable reads.
 is_healthy_voter() { member_is_healthy "$1" && [ "$(etcdctl_on "$1" member list | grep -c ', started, ')" = "${#cluster_hosts[@]}" ]; }
-
-join_file_is_empty() { ! on_host "$1" test -s "$join_file" || fail "$1 still has join settings: $(on_host "$1" cat "$join_file")"; }

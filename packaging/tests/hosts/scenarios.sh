@@ -23,14 +23,10 @@ scenario_least_privilege() {
         'BEGIN { exit !(e != "" && e <= max) }' || fail "exposure $exposure" || return 1
     user=$(on_host host1 systemctl show -P User etcd-agent)
     [ "$user" = "$(on_host host1 systemctl show -P User etcd)" ] || fail "the agent runs as $user" || return 1
-    assert agent_can_write /var/lib/etcd && assert agent_can_write /var/lib/etcd-agent-join/etcd.env || return 1
+    assert agent_can_write /var/lib/etcd || return 1
     ! agent_can_write /var/lib && ! agent_can_write /etc && ! agent_can_write /usr || fail "the sandbox allows writes to system directories" || return 1
-    # systemd reads this file as root.
-    [ "$(on_host host1 stat -c '%U %a' /var/lib/etcd-agent-join /var/lib/etcd-agent-join/etcd.env | xargs)" = "root 755 $user 640" ] ||
-        fail "wrong owner or mode of the join file: $(on_host host1 ls -la /var/lib/etcd-agent-join)" || return 1
-    assert on_host host1 sh -c "systemctl show -P EnvironmentFiles etcd | tail -n 1 | grep -qxF '/var/lib/etcd-agent-join/etcd.env (ignore_errors=yes)'" || return 1
+    ! on_host host1 systemctl cat etcd | grep -F etcd-agent || fail "the package extends etcd's unit" || return 1
     [ "$user" = etcd ] || return 0
-    ! as_etcd ln -sf /etc/shadow /var/lib/etcd-agent-join/etcd.env || fail "the etcd user can replace the join file with a symlink" || return 1
     assert install_breakpoints host1 || return 1
     for unit in etcd-agent-rescue.timer etcd-agent-hook@breakpoint.service; do
         assert as_etcd systemctl start "$unit" && assert as_etcd systemctl stop "$unit" || return 1
@@ -170,8 +166,7 @@ scenario_recover_rolled_back_member() {
     # With the Kubespray layout, systemd keeps restarting the failed etcd, which modifies its files.
     [ "$cluster_layout" != debian ] || [ "$(checksums "$victim" "$saved_data")" = "$old_checksums" ] || fail "$saved_data differs from the original data" || return 1
     assert exits_with 0 on_host "$victim" env ETCDCTL_API=3 etcdctl snapshot status "$(latest_snapshot "$victim")" -w json && assert output_contains totalKey || return 1
-    # The next start of etcd must not join again.
-    assert join_file_is_empty "$victim" && assert on_host "$victim" systemctl restart etcd && assert await 60 is_healthy_voter "$victim" && assert hashes_are_equal
+    assert on_host "$victim" systemctl restart etcd && assert await 60 is_healthy_voter "$victim" && assert hashes_are_equal
 }
 
 # Prints the path of the agent's latest snapshot.
@@ -182,15 +177,8 @@ scenario_removal_and_purge_leave_etcd_running() {
     expected_down=(host3)
     final_check=cluster_is_healthy
     # The restart command waits for an agent that never returns, so this scenario does not wait for it.
-    assert removal_is_refused_during_replacement host1 && assert restart_until_breakpoint host3 hook && assert for_each_host remove_agent &&
+    assert restart_until_breakpoint host3 hook && assert for_each_host remove_agent &&
         assert await 60 member_is_healthy host3 && assert clear_breakpoint host3 && assert for_each_host purge_agent
-}
-
-removal_is_refused_during_replacement() {
-    # shellcheck disable=SC2016 # expanded on the test host
-    on_host "$1" sh -c 'echo ETCD_INITIAL_CLUSTER_STATE=existing >"$1"' sh "$join_file"
-    ! on_host "$1" dpkg --remove etcd-agent >"$hosts_work/$1/dpkg.log" 2>&1 && on_host "$1" systemctl is-active -q etcd-agent &&
-        on_host "$1" truncate -s 0 "$join_file"
 }
 
 remove_agent() {
