@@ -271,6 +271,11 @@ scenario_rebuild_from_backup() {
         assert rebuild --backup /srv/offsite.db && assert loss_matches_reported_revision && assert restore_cluster_state
 }
 
+# The surviving member is still running, without a quorum, when its host joins the rebuilt cluster.
+scenario_rebuild_with_running_survivor() {
+    assert destroy_disks host2 && assert on_host host1 systemctl stop etcd && assert rebuild && assert restore_cluster_state
+}
+
 # A lagging member forces a new cluster. The dropped members have the only copies of the latest writes.
 scenario_rebuild_restores_writes_after_fork() {
     assert on_host host3 systemctl stop etcd && assert write_tracked_keys || return 1
