@@ -314,6 +314,9 @@ paths:
               defragment: { value: { kind: defragment } }
               recover: { value: { kind: recover, reason: disk restored from an image } }
               rebuild: { value: { kind: rebuild, cluster: cdf818194e3a8c32, backup: etcd-20261123T030000Z-r41.db } }
+              leave: { value: { kind: leave, reason: host retired } }
+              remove: { value: { kind: remove, member: etcd-3, reason: VM deleted, overrides: [host-lost] } }
+              updatePeerUrl: { value: { kind: update-peer-url } }
               clearAlarm: { value: { kind: clear-alarm, keepRevisions: 1000 } }
       responses:
         "202":
@@ -889,9 +892,9 @@ components:
         The phases of an operation, in execution order. A defragmentation runs defragment instead of rescue-timer through
         start. clear-alarm runs check, record, compact, defragment and cleanup. snapshot, remove, add, bootstrap, move-aside,
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
-        cleanup.
+        cleanup. leave runs remove and move-aside. update-peer-url runs update before stop.
       type: string
-      enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
+      enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, update, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
 
     OperationKind:
       description: |
@@ -1147,7 +1150,8 @@ components:
          no-learner-joining, one-leader, caught-up, no-other-disruption, lock-available, same-member, peer-tls, disk-space,
          next-start, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
          settled, member-identified, member-dead, etcd-binary, data-directory, data-unusable, no-quorum, members-lost,
-         data-source, intact-data, wal-applied, latest-data, confirmed, nospace-active, no-other-alarm,
+         data-source, intact-data, wal-applied, latest-data, confirmed, host-lost, remaining-quorum, peer-url,
+         peer-listener, nospace-active, no-other-alarm,
          all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, no-other-rollout]
 
     RetryOption:

@@ -53,6 +53,12 @@ public enum GateId implements WireEnum {
     LATEST_DATA,
     CONFIRMED,
 
+    // Before a member is removed or updated
+    HOST_LOST,
+    REMAINING_QUORUM,
+    PEER_URL,
+    PEER_LISTENER,
+
     // Before the NOSPACE alarm is cleared
     NOSPACE_ACTIVE,
     NO_OTHER_ALARM,

@@ -53,6 +53,16 @@ public enum OperationKind implements WireEnum {
         return this == RECOVER || this == REBUILD;
     }
 
+    /** Returns whether the operation changes the local member's entry in the member list. The member may be down. */
+    public boolean changesLocalMember() {
+        return createsNewMember() || this == LEAVE || this == UPDATE_PEER_URL;
+    }
+
+    /** Returns whether the operation changes the member list, in which case it is resumed after an interruption. */
+    public boolean changesMembership() {
+        return changesLocalMember() || this == REMOVE;
+    }
+
     /** Returns the capitalized name for use in messages. */
     public String displayName() {
         return switch (this) {

@@ -32,7 +32,10 @@ public enum Phase implements WireEnum {
     /** Run the hook while etcd is down. */
     HOOK,
 
-    /** Remove the failed member from the cluster (recovery only). */
+    /** Update the peer URLs in the member list, and then stop etcd (peer URL update only). */
+    UPDATE,
+
+    /** Remove a member from the cluster. */
     REMOVE,
 
     /** Add this node to the cluster as a new member (recovery and join only). */

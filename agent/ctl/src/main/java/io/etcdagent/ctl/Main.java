@@ -111,6 +111,9 @@ public final class Main {
         commands.put("defragment", OperationCommands.DefragmentCommand::new);
         commands.put("recover", OperationCommands.RecoverCommand::new);
         commands.put("rebuild", OperationCommands.RebuildCommand::new);
+        commands.put("leave", MembershipCommands.LeaveCommand::new);
+        commands.put("remove", MembershipCommands.RemoveCommand::new);
+        commands.put("update-peer-url", MembershipCommands.UpdatePeerUrlCommand::new);
         commands.put("accept-rollback", AcceptRollbackCommand::new);
         commands.put("cancel", OperationCommands.CancelCommand::new);
         commands.put("unlock", LockCommands.UnlockCommand::new);

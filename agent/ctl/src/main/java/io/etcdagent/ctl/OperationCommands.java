@@ -35,7 +35,7 @@ final class OperationCommands {
     private OperationCommands() {}
 
     /** The base class of commands that start an operation. */
-    private abstract static class OperationCommand implements Subcommand {
+    abstract static class OperationCommand implements Subcommand {
 
         @Mixin
         final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();

@@ -15,11 +15,16 @@ import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.HookRunner;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
+import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.Procedures;
 import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
 import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.membership.LeaveProcedure;
+import io.etcdagent.daemon.operation.membership.MembershipServices;
+import io.etcdagent.daemon.operation.membership.RemoveProcedure;
+import io.etcdagent.daemon.operation.membership.UpdatePeerUrlProcedure;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.RebuildProcedure;
 import io.etcdagent.daemon.operation.replace.RecoverProcedure;
@@ -118,6 +123,17 @@ public final class AgentCore implements AutoCloseable {
         HookRunner hookRunner = new HookRunner(host.hooks(), config.hookTimeout());
         gates = new GateCheck(localEtcd, observer, coordination);
         EtcdFailover etcd = cluster.coordinationClient();
+        MemberRemoval removal =
+                new MemberRemoval(observer, connections, etcd, cluster.disruptionRecord(), config.keys());
+        MembershipServices membership = new MembershipServices(
+                localEtcd,
+                observer,
+                coordination,
+                lifecycle,
+                gates,
+                removal,
+                etcd,
+                host.identity().host());
         Procedures procedures = new Procedures(
                 localEtcd,
                 observer,
@@ -150,6 +166,9 @@ public final class AgentCore implements AutoCloseable {
                                 cluster::configuredNode,
                                 data.highWater(),
                                 config.keys()),
+                        new LeaveProcedure(membership, data.memberData()::directory, cluster::latestView),
+                        new RemoveProcedure(membership),
+                        new UpdatePeerUrlProcedure(membership),
                         new DefragmentProcedure(localEtcd, lifecycle, gates, data.storage()),
                         new NospaceProcedure(
                                 localEtcd,

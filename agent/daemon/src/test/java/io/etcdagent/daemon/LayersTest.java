@@ -51,6 +51,7 @@ class LayersTest {
             "backup",
             "rollout",
             "operation.replace",
+            "operation.membership",
             "operation.maintenance",
             "operation",
             "gates",
@@ -114,7 +115,10 @@ class LayersTest {
                 .resideInAPackage(packageName("operation"))
                 .should()
                 .dependOnClassesThat()
-                .resideInAnyPackage(packageName("operation.replace"), packageName("operation.maintenance"))
+                .resideInAnyPackage(
+                        packageName("operation.replace"),
+                        packageName("operation.membership"),
+                        packageName("operation.maintenance"))
                 .check(CLASSES);
     }
 

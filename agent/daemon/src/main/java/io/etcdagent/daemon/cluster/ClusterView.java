@@ -317,6 +317,11 @@ public record ClusterView(
         return localId.flatMap(this::find);
     }
 
+    /** Returns whether a quorum confirms that the member is not on the member list. */
+    public boolean confirmsAbsenceOf(MemberId id) {
+        return members.isPresent() && !isListStale() && find(id).isEmpty();
+    }
+
     public Optional<Member> find(MemberId id) {
         return members.flatMap(list -> list.find(id));
     }

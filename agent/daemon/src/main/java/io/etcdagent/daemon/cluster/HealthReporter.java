@@ -289,7 +289,9 @@ public final class HealthReporter {
         if (unit == null) {
             return Optional.of("Cannot read the state of " + node.unitName() + ": " + observation.unitFailureMessage());
         }
-        if (unit.isActive()) {
+        ClusterView view = observation.cluster();
+        boolean removed = view.localId().map(view::confirmsAbsenceOf).orElse(false);
+        if (unit.isActive() || (removed && unit.isDown())) {
             return Optional.empty();
         }
         String restarts =
@@ -312,6 +314,10 @@ public final class HealthReporter {
         MemberList list = view.members().orElse(null);
         if (list == null) {
             return List.of("The local member " + local.hex() + " returned no member list, and none is cached.");
+        }
+        if (view.confirmsAbsenceOf(local)) {
+            return List.of("This host is no longer a member: " + local.hex() + " has left cluster "
+                    + list.clusterId().hex() + " or was removed from it.");
         }
         Member member = list.find(local).orElse(null);
         if (member == null) {

@@ -66,6 +66,12 @@ public final class DisruptionRecord {
             if (isDefragmentation()) {
                 return "may be unresponsive during defragmentation";
             }
+            if (kind == OperationKind.REMOVE) {
+                return "is removing another member";
+            }
+            if (kind == OperationKind.LEAVE) {
+                return "is leaving the cluster";
+            }
             if (kind == OperationKind.REBOOT_LOCK) {
                 return "holds the reboot lock";
             }

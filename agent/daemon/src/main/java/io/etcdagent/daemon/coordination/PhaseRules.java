@@ -32,7 +32,7 @@ public final class PhaseRules {
 
     private static final Set<Phase> START_REACHED = EnumSet.of(START, CATCH_UP, PROMOTE, VERIFY, COMPARE, CLEANUP);
     private static final Set<Phase> REPLACEMENT_COMMITTED = union(START_REACHED, REMOVE, ADD, BOOTSTRAP, MOVE_ASIDE);
-    private static final Set<Phase> STOP_REACHED = union(REPLACEMENT_COMMITTED, STOP, HOOK);
+    private static final Set<Phase> STOP_REACHED = union(REPLACEMENT_COMMITTED, STOP, HOOK, Phase.UPDATE);
     private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, RESCUE_TIMER);
     private static final Set<Phase> MAINTENANCE_REACHED = union(TIMER_REACHED, COMPACT, DEFRAGMENT);
 
@@ -64,7 +64,7 @@ public final class PhaseRules {
 
     /** Returns whether the operation is starting etcd or has started it. */
     public static boolean hasReachedStart(OperationKind kind, Phase phase) {
-        return !kind.leavesEtcdRunning() && START_REACHED.contains(phase);
+        return !kind.leavesEtcdRunning() && kind != OperationKind.LEAVE && START_REACHED.contains(phase);
     }
 
     /**
@@ -80,6 +80,10 @@ public final class PhaseRules {
      * old member. For a rebuild, which removes no member, it is {@link Phase#MOVE_ASIDE}.
      */
     public static boolean isCommittedReplacement(OperationKind kind, Phase phase) {
-        return kind.createsNewMember() && REPLACEMENT_COMMITTED.contains(phase);
+        if (kind == OperationKind.UPDATE_PEER_URL) {
+            // From the start phase on, crash recovery completes it like a restart.
+            return phase == Phase.UPDATE;
+        }
+        return kind.changesMembership() && REPLACEMENT_COMMITTED.contains(phase);
     }
 }

@@ -406,7 +406,7 @@ final class FailureCatalog {
                     .definedBy(Evidence::notServing, not(Evidence::inMemberList))
                     .describe("{member} was removed from the cluster and cannot rejoin with the same ID.")
                     .explain("A removed member exits with status 0, and systemd may keep restarting it.")
-                    .nextStep("If the removal was intended: systemctl disable --now {unit}")
+                    .nextStep("If the removal was intended: etcd-agentctl leave")
                     .build("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
             failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
                     .logPatterns("error validating peerURLs .*member count is unequal")

@@ -17,6 +17,21 @@ public record MemberList(ClusterId clusterId, List<Member> members) {
         return members.stream().filter(member -> member.id().equals(id)).findFirst();
     }
 
+    /** Returns the members with the given name or hexadecimal ID. etcd does not require names to be unique. */
+    public List<Member> findByNameOrId(String nameOrId) {
+        return members.stream()
+                .filter(member -> (member.isStarted() && member.name().equals(nameOrId))
+                        || member.id().hex().equals(nameOrId))
+                .toList();
+    }
+
+    /** Returns the list that remains after the member is removed. */
+    public MemberList without(MemberId id) {
+        return new MemberList(
+                clusterId,
+                members.stream().filter(member -> !member.id().equals(id)).toList());
+    }
+
     public List<Member> voters() {
         return members.stream().filter(member -> !member.learner()).toList();
     }

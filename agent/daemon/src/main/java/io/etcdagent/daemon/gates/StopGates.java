@@ -246,12 +246,12 @@ public final class StopGates {
                         "Added but never started: " + labels(unstartedMembers) + ".",
                         new NextStep(
                                 "Start etcd on that host, or remove the member",
-                                "etcdctl member remove "
+                                "etcd-agentctl remove "
                                         + unstartedMembers.get(0).id().hex()));
     }
 
     /** The local member is not checked, because a restart may be the way to repair it. */
-    private static GateResult othersHealthy(OtherMembers others) {
+    static GateResult othersHealthy(OtherMembers others) {
         if (others.unhealthyVoters().isEmpty()) {
             return pass(
                     others.voters().isEmpty()
@@ -335,7 +335,7 @@ public final class StopGates {
                 new NextStep("To remove it if it is not needed", "etcdctl member remove " + id));
     }
 
-    private static GateResult oneLeader(OtherMembers others) {
+    static GateResult oneLeader(OtherMembers others) {
         return others.all().isEmpty() ? pass("There is no other member.") : agreedLeader(others, GateId.OTHERS_HEALTHY);
     }
 
@@ -376,7 +376,7 @@ public final class StopGates {
      * Passes if no other voter lags by more than {@link #MAX_LAG}. While the local member is down, a lagging voter would delay
      * every write and its own reads.
      */
-    private static GateResult caughtUp(OtherMembers others) {
+    static GateResult caughtUp(OtherMembers others) {
         long commitIndex = others.cluster().maxCommitIndex();
         List<String> problems = new ArrayList<>();
         int unreachableCount = 0;

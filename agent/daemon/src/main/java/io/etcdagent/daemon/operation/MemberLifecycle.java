@@ -114,7 +114,7 @@ public final class MemberLifecycle {
      *
      * @param priorFailure a failure of the stop or the hook, which fails the operation; null if there was none
      */
-    OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
+    public OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
         List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
         MemberStart start = newStart(run);
         start.useBriefProgress();

@@ -167,7 +167,7 @@ public record OperationCheckpoint(
     }
 
     /** Returns whether the unit still has the invocation ID that this operation was going to stop. */
-    boolean isPreviousInvocation(UnitState unit) {
+    public boolean isPreviousInvocation(UnitState unit) {
         return Objects.equals(unit.invocationId().orElse(null), previousInvocationId);
     }
 
@@ -208,7 +208,7 @@ public record OperationCheckpoint(
 
     /** Returns whether this is a running recovery or rebuild that can still be undone. */
     boolean isUncommittedReplacement() {
-        return isRunning() && kind.createsNewMember() && !isCommittedReplacement();
+        return isRunning() && kind.changesMembership() && !isCommittedReplacement() && !hasReachedStart();
     }
 
     private OperationCheckpoint copy(Consumer<Builder> change) {

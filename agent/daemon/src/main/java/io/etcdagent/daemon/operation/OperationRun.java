@@ -119,6 +119,8 @@ public final class OperationRun {
             // The store already holds this operation, and a rebuild may still be undone.
             previous = checkpoint.previous();
             previousLoaded = true;
+            // An undo must remove the record of the interrupted attempt. Replacements handle that themselves.
+            recordWriteAttempted = !checkpoint.kind().createsNewMember();
         }
     }
 

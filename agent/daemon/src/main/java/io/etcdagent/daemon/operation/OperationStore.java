@@ -64,6 +64,7 @@ public interface OperationStore {
                 report.findings().isEmpty() ? null : lastOperation().orElse(null);
         if (operation == null
                 || operation.state() != OperationState.RUNNING
+                || !operation.kind().createsNewMember()
                 || !PhaseRules.isCommittedReplacement(operation.kind(), operation.phase())) {
             return report;
         }

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.UnitHistory.BootIdSource;
 import io.etcdagent.daemon.coordination.PhaseRules;
+import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Heartbeat;
@@ -217,12 +218,12 @@ public final class Operations implements AutoCloseable {
         LocalNode node = procedures.get(kind).localNode().orElse(null);
         if (node == null) {
             throw new RequestRefusedException(
-                    Reason.NOT_READY, new PendingWork.MemberUnknown().notice().withNext(NextStep.diagnose()));
+                    Reason.NOT_READY, memberUnknown().notice().withNext(NextStep.diagnose()));
         }
         refuseIfBusy(kind);
         boolean memberUnavailable =
                 pendingWork instanceof PendingWork.MemberUnhealthy || pendingWork instanceof PendingWork.MemberUnknown;
-        if (memberUnavailable && !kind.createsNewMember()) {
+        if (memberUnavailable && !kind.changesLocalMember()) {
             throw pendingWorkRefusal(kind);
         }
         OperationCheckpoint checkpoint = OperationCheckpoint.of(
@@ -240,6 +241,15 @@ public final class Operations implements AutoCloseable {
                 new TrackedOperation(events, key, createOperation(checkpoint, request, gateTimeout, node, events));
         setCurrent(tracked);
         return tracked;
+    }
+
+    /** Explains why the local node is not identified. */
+    private PendingWork memberUnknown() {
+        return localEtcd
+                .configuredMember()
+                .flatMap(ConfiguredMember::lastKnownId)
+                .map(id -> new PendingWork.MemberUnknown(Notice.of("This host is not a member of the cluster.")))
+                .orElseGet(PendingWork.MemberUnknown::new);
     }
 
     /** Returns a new ID, which consists of the time in UTC and eight random hexadecimal digits. */
@@ -353,7 +363,7 @@ public final class Operations implements AutoCloseable {
                     .withNext(NextCommands.LIST_OPERATIONS);
             throw new RequestRefusedException(Reason.CONFLICT, notice, ConflictView.of(running));
         }
-        boolean endsMaintenance = kind == OperationKind.START || kind.createsNewMember();
+        boolean endsMaintenance = kind == OperationKind.START || kind.changesLocalMember();
         if (pendingWork instanceof PendingWork.Cleanup
                 || (pendingWork instanceof PendingWork.Maintenance && !endsMaintenance)) {
             throw pendingWorkRefusal(kind);
@@ -524,7 +534,7 @@ public final class Operations implements AutoCloseable {
         OperationRequest request = operation.run.request();
         try {
             OperationResult result = runOperation(operation);
-            nextResume = result.unfinished() && request.kind().createsNewMember() ? time.after(RESUME_DELAY) : null;
+            nextResume = result.unfinished() && request.kind().changesMembership() ? time.after(RESUME_DELAY) : null;
             if (operation.run.checkpoint().holdDownReason() != null) {
                 // Update the pending work before publishing the result, so that the recommended start is accepted.
                 processPendingWork();
@@ -552,7 +562,7 @@ public final class Operations implements AutoCloseable {
     private static boolean canChangePendingWork(OperationRequest request) {
         OperationKind kind = request.kind();
         return !request.dryRun()
-                && (kind == OperationKind.START || kind.needsExplicitStart() || kind.createsNewMember());
+                && (kind == OperationKind.START || kind.needsExplicitStart() || kind.changesMembership());
     }
 
     private static OperationResult runOperation(Operation operation) throws InterruptedException {
@@ -582,6 +592,9 @@ public final class Operations implements AutoCloseable {
                 return;
             }
             pending = crashRecovery.reconcile(localEtcd.node().orElse(null));
+            if (pending instanceof PendingWork.MemberUnknown) {
+                pending = memberUnknown();
+            }
             completeInterruptedOperations(pending);
         } catch (RuntimeException e) {
             log.error("Crash recovery failed with an internal error", e);

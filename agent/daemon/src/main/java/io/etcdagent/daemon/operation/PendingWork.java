@@ -22,13 +22,12 @@ public sealed interface PendingWork {
     }
 
     /**
-     * The local member has not responded since the agent started, which usually takes a second. Only a recovery or a
-     * rebuild is accepted.
+     * The local member has not responded since the agent started, which usually takes a second, or it was removed from
+     * the cluster. Only a change to its membership is accepted.
      */
-    record MemberUnknown() implements PendingWork {
-        @Override
-        public Notice notice() {
-            return Notice.of("The local etcd has not responded yet, so its member ID is unknown.");
+    record MemberUnknown(Notice notice) implements PendingWork {
+        MemberUnknown() {
+            this(Notice.of("The local etcd has not responded yet, so its member ID is unknown."));
         }
     }
 
@@ -41,7 +40,7 @@ public sealed interface PendingWork {
 
     /**
      * The member is unhealthy after an operation, or its recovery is waiting for a quorum. The agent keeps retrying.
-     * Only a recovery or a rebuild is accepted.
+     * Only a change to its membership is accepted.
      */
     record MemberUnhealthy(Notice notice) implements PendingWork {
         public MemberUnhealthy(String summary) {
@@ -51,7 +50,7 @@ public sealed interface PendingWork {
 
     /**
      * The member is stopped for maintenance, holds the reboot lock, or is held down because starting it is unsafe. Only
-     * a start, a recovery or a rebuild is accepted.
+     * a start or a change to its membership is accepted.
      */
     record Maintenance(Notice notice) implements PendingWork {}
 }

@@ -61,7 +61,7 @@ public final class Procedures {
     }
 
     private void register(Procedure procedure) {
-        if (procedure.kind().createsNewMember() && !(procedure instanceof ResumableProcedure)) {
+        if (procedure.kind().changesMembership() && !(procedure instanceof ResumableProcedure)) {
             throw new IllegalArgumentException("The procedure for " + procedure.kind() + " must be resumable");
         }
         if (byKind.putIfAbsent(procedure.kind(), procedure) != null) {
@@ -73,7 +73,7 @@ public final class Procedures {
         return Objects.requireNonNull(byKind.get(kind), () -> "No procedure is registered for " + kind);
     }
 
-    /** Returns the procedure for a kind that replaces the local member. */
+    /** Returns the procedure for a kind that changes the member list. */
     ResumableProcedure getResumable(OperationKind kind) {
         return (ResumableProcedure) get(kind);
     }

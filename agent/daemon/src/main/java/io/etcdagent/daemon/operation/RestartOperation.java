@@ -4,15 +4,11 @@ import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
-import java.time.Duration;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** Stops etcd, runs an optional hook, starts etcd, and waits until the member is healthy. */
 final class RestartOperation extends Operation {
-
-    /** The maximum time between arming the rescue timer and stopping etcd. */
-    static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
 
     private final OperationGates gates;
     private final MemberLifecycle lifecycle;
@@ -41,7 +37,7 @@ final class RestartOperation extends Operation {
             stop.transferLeadership();
             run.recordInvocationId();
             stop.writeRecord();
-            stop.armRescueTimer(MAX_STOP_DELAY);
+            stop.armRescueTimer(SafeStop.MAX_STOP_DELAY);
             run.enterPhase(Phase.STOP, "stopping etcd");
             stop.recheckAndCommit();
             // Past the point of no return: etcd is started again even if the stop or the hook fails.

@@ -4,7 +4,7 @@ import io.etcdagent.daemon.coordination.CoordinationException;
 import java.util.Optional;
 
 /**
- * A procedure that replaces the local member. Past its point of no return it cannot be undone, so the engine resumes
+ * A procedure that changes the member list. Past its point of no return it cannot be undone, so the engine resumes
  * it after a failure or an agent restart by passing the stored checkpoint to {@link #create}.
  */
 public interface ResumableProcedure extends Procedure {

@@ -40,6 +40,9 @@ public final class SafeStop {
     /** Matches systemd's default for TimeoutStopSec=, see systemd.service(5). */
     public static final Duration STOP_TIMEOUT = Duration.ofSeconds(90);
 
+    /** The maximum time between arming the rescue timer and stopping etcd in a restart. */
+    public static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
+
     /** How long the final gate check is valid. It can expire if the host is suspended. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
@@ -330,7 +333,7 @@ public final class SafeStop {
      * @return the failure, or empty if etcd stopped cleanly
      * @throws OperationAbortedException if the same invocation of etcd is still running
      */
-    Optional<String> stopEtcd() throws OperationAbortedException {
+    public Optional<String> stopEtcd() throws OperationAbortedException {
         Optional<String> failure = Optional.empty();
         try {
             localEtcd.unit().stop(STOP_TIMEOUT);

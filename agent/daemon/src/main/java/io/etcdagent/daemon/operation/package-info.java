@@ -17,8 +17,8 @@
  * holds what a restarted agent needs to complete it. {@link OperationEvents} publishes the progress, and
  * {@link OperationHistory} persists it.
  *
- * <p>The subpackages {@code replace} (recover, rebuild) and {@code maintenance} (defragment, NOSPACE) plug in through
- * {@link Procedure}. The engine does not depend on them.
+ * <p>The subpackages {@code replace} (recover, rebuild), {@code membership} (leave, remove, update-peer-url) and
+ * {@code maintenance} (defragment, NOSPACE) plug in through {@link Procedure}. The engine does not depend on them.
  */
 @NullMarked
 package io.etcdagent.daemon.operation;

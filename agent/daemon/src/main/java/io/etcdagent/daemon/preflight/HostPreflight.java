@@ -83,6 +83,7 @@ public final class HostPreflight implements Preflight {
     @Override
     public synchronized PreflightReport check(ClusterView cluster) {
         List<PreflightFinding> findings = new ArrayList<>();
+        Optional<PreflightReport.PeerSettings> peerSettings = Optional.empty();
         try {
             NextStart nextStart = reader.read();
             findings.addAll(checkUnit(nextStart));
@@ -90,6 +91,7 @@ public final class HostPreflight implements Preflight {
             findings.addAll(dataCheck.check(nextStart, cluster));
             findings.addAll(checkNotRebuilt(nextStart, cluster));
             if (nextStart.isComplete()) {
+                peerSettings = peerSettings(nextStart.settings());
                 findings.addAll(checkPeerUrls(nextStart, cluster));
                 findings.addAll(checkIgnoredSettings(nextStart));
             }
@@ -100,7 +102,7 @@ public final class HostPreflight implements Preflight {
                     "Cannot check etcd's next start: " + e.getMessage() + ".",
                     "Retry. If the error persists, run: etcd-agent --check-config"));
         }
-        return new PreflightReport(findings);
+        return new PreflightReport(findings, peerSettings);
     }
 
     /**
@@ -244,6 +246,13 @@ public final class HostPreflight implements Preflight {
                     "Revert the setting"));
         }
         return List.of();
+    }
+
+    private static Optional<PreflightReport.PeerSettings> peerSettings(EtcdSettings settings) {
+        List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
+        return settings.isSet("initial-advertise-peer-urls") && !urls.isEmpty()
+                ? Optional.of(new PreflightReport.PeerSettings(urls, listensOn(settings, urls)))
+                : Optional.empty();
     }
 
     private static boolean listensOn(EtcdSettings settings, List<URI> peerUrls) {

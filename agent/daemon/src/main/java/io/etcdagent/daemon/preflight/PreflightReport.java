@@ -1,8 +1,10 @@
 package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import java.net.URI;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 
@@ -10,8 +12,17 @@ import java.util.stream.Collectors;
  * The result of a preflight.
  *
  * @param findings the findings, most severe first
+ * @param peerSettings the peer settings of the next start, or empty if they are unknown or not set
  */
-public record PreflightReport(List<PreflightFinding> findings) {
+public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSettings> peerSettings) {
+
+    /**
+     * The address at which etcd expects its peers to connect.
+     *
+     * @param advertisedUrls etcd's {@code --initial-advertise-peer-urls}; never empty
+     * @param listening whether {@code --listen-peer-urls} covers one of these URLs
+     */
+    public record PeerSettings(List<URI> advertisedUrls, boolean listening) {}
 
     /** The ID of the health check that shows a report. */
     public static final String CHECK_ID = "next-start";
@@ -23,6 +34,10 @@ public record PreflightReport(List<PreflightFinding> findings) {
                 .distinct()
                 .sorted(Comparator.comparing(PreflightFinding::severity))
                 .toList();
+    }
+
+    public PreflightReport(List<PreflightFinding> findings) {
+        this(findings, Optional.empty());
     }
 
     /** Returns the findings that block a start. */
@@ -50,8 +65,10 @@ public record PreflightReport(List<PreflightFinding> findings) {
 
     /** Returns a copy without findings of the given kinds. */
     public PreflightReport excluding(Set<Kind> kinds) {
-        return new PreflightReport(findings.stream()
-                .filter(finding -> !kinds.contains(finding.kind()))
-                .toList());
+        return new PreflightReport(
+                findings.stream()
+                        .filter(finding -> !kinds.contains(finding.kind()))
+                        .toList(),
+                peerSettings);
     }
 }

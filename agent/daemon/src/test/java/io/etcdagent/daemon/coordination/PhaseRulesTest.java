@@ -21,7 +21,7 @@ class PhaseRulesTest {
     private static final Set<OperationKind> EXPLICIT_START_KINDS =
             EnumSet.of(OperationKind.STOP, OperationKind.REBOOT_LOCK);
     private static final Set<OperationKind> REPLACEMENT_KINDS =
-            EnumSet.of(OperationKind.RECOVER, OperationKind.REBUILD);
+            EnumSet.of(OperationKind.LEAVE, OperationKind.REMOVE, OperationKind.RECOVER, OperationKind.REBUILD);
 
     /**
      * The columns give the expected results of mayHaveAffectedEtcd (for operations that leave etcd running),
@@ -39,6 +39,7 @@ class PhaseRulesTest {
             RESCUE_TIMER x x - - - - -
             STOP         x x x - x - -
             HOOK         x x x x x - -
+            UPDATE       x x x x - - -
             REMOVE       x x x x - x -
             MOVE_ASIDE   x x x x - x -
             ADD          x x x x - x -
@@ -84,10 +85,15 @@ class PhaseRulesTest {
                     PhaseRules.needsExplicitStart(kind, phase),
                     name);
             assertEquals(
-                    REPLACEMENT_KINDS.contains(kind) && columns.get(5),
+                    kind == OperationKind.UPDATE_PEER_URL
+                            ? phase == Phase.UPDATE
+                            : REPLACEMENT_KINDS.contains(kind) && columns.get(5),
                     PhaseRules.isCommittedReplacement(kind, phase),
                     name);
-            assertEquals(!online && columns.get(6), PhaseRules.hasReachedStart(kind, phase), name);
+            assertEquals(
+                    !online && kind != OperationKind.LEAVE && columns.get(6),
+                    PhaseRules.hasReachedStart(kind, phase),
+                    name);
         }
     }
 }

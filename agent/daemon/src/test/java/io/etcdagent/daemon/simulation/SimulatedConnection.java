@@ -289,6 +289,11 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
+    public MemberList updateMember(MemberId id, List<URI> peerUrls, Duration timeout) {
+        throw notSimulated();
+    }
+
+    @Override
     public MemberList promoteMember(MemberId learner, Duration timeout) {
         throw notSimulated();
     }

@@ -1,0 +1,133 @@
+package io.etcdagent.ctl;
+
+import static io.etcdagent.ctl.terminal.Text.formatMember;
+
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentException;
+import java.io.IOException;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** The commands that remove or update a member. */
+final class MembershipCommands {
+
+    private MembershipCommands() {}
+
+    /** The base class of commands that show their plan and ask for confirmation. */
+    private abstract static class MembershipCommand extends OperationCommands.OperationCommand {
+
+        @Option(names = "--dry-run", description = "Show the plan without changing anything")
+        private boolean dryRun;
+
+        @Option(
+                names = {"-y", "--yes"},
+                description = "Do not ask for confirmation")
+        private boolean yes;
+
+        abstract OperationRequest request() throws CommandException;
+
+        abstract String confirmationPrompt(OperationView plan);
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRequest request = request().withDryRun(dryRun);
+            OperationRunner runner = new OperationRunner(ctl);
+            return dryRun || yes ? runner.run(request) : runner.runIfConfirmed(request, this::confirmationPrompt);
+        }
+    }
+
+    @Command(
+            name = "leave",
+            description = {
+                "Remove the local member from the cluster",
+                "Transfers leadership, removes the member permanently, stops etcd and moves its data aside. Afterwards,"
+                        + " etcd exits on every start until this host joins a cluster again, so it cannot create a"
+                        + " new cluster by accident. Also use this to clean up a host whose member was already removed.",
+                "Refused for the last voter, or if the remaining members would have no quorum.",
+                "Gates that can be overridden: others-healthy, no-alarm, caught-up."
+            },
+            footer = {"  etcd-agentctl leave --dry-run", "  etcd-agentctl leave --reason 'host retired'"})
+    static final class LeaveCommand extends MembershipCommand {
+
+        @Override
+        OperationRequest request() throws CommandException {
+            return request(OperationKind.LEAVE);
+        }
+
+        @Override
+        String confirmationPrompt(OperationView plan) {
+            return "Permanently remove " + formatMember(plan.memberName(), plan.memberId()) + " from the cluster?";
+        }
+    }
+
+    @Command(
+            name = "remove",
+            description = {
+                "Remove a dead member from the cluster",
+                "Run this on any other host. Also deletes the member's disruption record, so that other members can"
+                        + " be restarted again. To remove a running member, use leave on its host.",
+                "Refused if the member responds. A host that is powered off cannot be distinguished from a network"
+                        + " partition, so you must confirm its loss with --override host-lost.",
+                "Gates that can be overridden: host-lost."
+            },
+            footer = {
+                "  etcd-agentctl remove etcd-3 --dry-run",
+                "  etcd-agentctl remove etcd-3 --override host-lost --reason 'VM deleted'"
+            })
+    static final class RemoveCommand extends MembershipCommand {
+
+        @Parameters(paramLabel = "MEMBER", description = "Name or ID, as shown by etcd-agentctl members")
+        private String member = "";
+
+        @Override
+        OperationRequest request() throws CommandException {
+            return request(OperationKind.REMOVE).withMember(member);
+        }
+
+        @Override
+        String confirmationPrompt(OperationView plan) {
+            return "Permanently remove " + member + " from the cluster?";
+        }
+    }
+
+    @Command(
+            name = "update-peer-url",
+            description = {
+                "Apply a changed peer address and restart the member",
+                "First put the new address into etcd's settings and its peer certificate. This command then copies"
+                        + " initial-advertise-peer-urls to the member list and restarts etcd. The member may be"
+                        + " running, stopped or cut off from its peers.",
+                "The update needs a quorum, so change one host at a time. In a cluster of one or two members, use"
+                        + " --allow-outage.",
+                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, peer-listener, settled."
+            },
+            footer = {
+                "  etcd-agentctl update-peer-url --dry-run",
+                "  etcd-agentctl update-peer-url --reason 'new subnet'"
+            })
+    static final class UpdatePeerUrlCommand extends MembershipCommand {
+
+        @Option(names = "--allow-outage", description = "Accept an outage in a cluster of one or two members")
+        private boolean allowOutage;
+
+        @Mixin
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
+
+        @Override
+        OperationRequest request() throws CommandException {
+            return request(OperationKind.UPDATE_PEER_URL)
+                    .withAllowOutage(allowOutage)
+                    .withSettleSeconds(settle.seconds());
+        }
+
+        @Override
+        String confirmationPrompt(OperationView plan) {
+            return "Update the peer URL of " + formatMember(plan.memberName(), plan.memberId()) + " and restart it?";
+        }
+    }
+}

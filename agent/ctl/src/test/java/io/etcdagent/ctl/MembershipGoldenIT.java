@@ -1,0 +1,47 @@
+package io.etcdagent.ctl;
+
+import io.etcdagent.ctl.GoldenCluster.Node;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/** A transcript of a cluster that shrinks from three members to one. */
+final class MembershipGoldenIT {
+
+    @Test
+    @Tag("long")
+    void updateRemoveAndLeave_matchGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(3)) {
+            Node leader = cluster.node(1);
+            Node survivor = cluster.node(2);
+            Node failedNode = cluster.node(3);
+            cluster.record("membership");
+
+            cluster.run(survivor, "update-peer-url -y");
+            survivor.agent().changePeerPort(2381);
+            cluster.comment("The peer port in the settings of etcd-2 was changed.");
+            cluster.run(survivor, "update-peer-url", "y");
+            cluster.awaitIdle();
+
+            cluster.run(survivor, "remove -y " + failedNode.agent().name());
+            cluster.run(survivor, "remove -y " + survivor.agent().name());
+            cluster.run(survivor, "remove -y etcd-9");
+            failedNode.agent().destroyEtcd();
+            cluster.awaitUnitDown(failedNode);
+            cluster.comment("The etcd process of etcd-3 was killed.");
+            cluster.run(leader, "leave -y");
+            cluster.run(survivor, "remove " + failedNode.agent().name(), "y");
+            cluster.run(failedNode, "health");
+            cluster.run(failedNode, "leave -y");
+
+            cluster.run(leader, "leave", "y");
+            cluster.run(leader, "health");
+            cluster.run(leader, "diagnose");
+            cluster.run(leader, "start");
+            cluster.run(survivor, "leave -y");
+            survivor.agent().changePeerPort(2382);
+            cluster.comment("The peer port in the settings of etcd-2 was changed again.");
+            cluster.run(survivor, "update-peer-url -y");
+            cluster.verify();
+        }
+    }
+}

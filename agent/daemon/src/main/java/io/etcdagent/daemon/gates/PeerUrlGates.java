@@ -1,0 +1,139 @@
+package io.etcdagent.daemon.gates;
+
+import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
+import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
+import static io.etcdagent.daemon.gates.GateResult.fail;
+import static io.etcdagent.daemon.gates.GateResult.pass;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.gates.StopGates.StopContext;
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.preflight.PreflightReport.PeerSettings;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
+import java.net.URI;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+
+/** The gates for changing the local member's peer URLs: those of a restart, and checks of the new URLs. */
+public final class PeerUrlGates {
+
+    /** If several hosts have changed their addresses, these gates would make each update wait for the others. */
+    private static final Set<GateId> SKIPPED_IF_UNAVAILABLE =
+            Set.of(GateId.ALL_MEMBERS_STARTED, GateId.OTHERS_HEALTHY, GateId.CAUGHT_UP);
+
+    private PeerUrlGates() {}
+
+    public static Set<GateId> overridable() {
+        Set<GateId> gateIds = new TreeSet<>(Gate.overridable(StopGates.GATES));
+        gateIds.add(GateId.PEER_LISTENER);
+        return gateIds;
+    }
+
+    /**
+     * Evaluates all gates.
+     *
+     * @param preflight a check of etcd's next start, which includes whether the peer certificate covers the new URLs
+     */
+    public static List<GateView> check(StopContext context, PreflightReport preflight, Set<GateId> overrides) {
+        ClusterView cluster = context.observation().cluster();
+        List<GateView> gates = new ArrayList<>(Gate.check(stopGates(context), context, overrides));
+        gates.add(peerUrl(cluster, preflight.peerSettings()).toView(GateId.PEER_URL));
+        preflight
+                .peerSettings()
+                .ifPresent(
+                        settings -> gates.add(peerListener(settings).toView(GateId.PEER_LISTENER, false, overrides)));
+        gates.add(PeerTlsGate.check(cluster, context.manualCommands().unit()));
+        gates.add(NextStartGate.checkRestart(preflight.excluding(
+                Set.of(PreflightFinding.Kind.PEER_URL_MISMATCH, PreflightFinding.Kind.PEER_URL_OUTDATED))));
+        return Gate.pruneCauses(gates);
+    }
+
+    private static List<Gate<StopContext>> stopGates(StopContext context) {
+        ClusterView cluster = context.observation().cluster();
+        boolean serving = cluster.localMember().map(cluster::isServing).orElse(true);
+        return StopGates.GATES.stream()
+                .filter(gate -> serving || !SKIPPED_IF_UNAVAILABLE.contains(gate.id()))
+                .map(PeerUrlGates::adapt)
+                .toList();
+    }
+
+    private static Gate<StopContext> adapt(Gate<StopContext> gate) {
+        return switch (gate.id()) {
+            case CLUSTER_REACHABLE ->
+                Gate.hard(gate.id(), context -> withStartAdvice(gate.evaluator().apply(context), context));
+            case NO_OTHER_DISRUPTION ->
+                Gate.hard(gate.id(), context -> RemovalGates.noOtherDisruption(context.record()));
+            default -> gate;
+        };
+    }
+
+    /** The update needs a quorum, which may depend on the local member. etcd starts although its peer URL is outdated. */
+    private static GateResult withStartAdvice(GateResult result, StopContext context) {
+        HealthObservation observation = context.observation();
+        boolean down = observation.unit().map(UnitState::isDown).orElse(false);
+        return down && observation.cluster().isListStale()
+                ? result.withAdvice(
+                        new NextStep("To restore the quorum, start the local member first", "etcd-agentctl start"),
+                        CHECK_HEALTH)
+                : result;
+    }
+
+    private static GateResult peerUrl(ClusterView cluster, Optional<PeerSettings> settings) {
+        Member local = cluster.localMember().orElse(null);
+        if (local == null) {
+            return fail("Cannot determine the local member.", CHECK_HEALTH).withCause(GateId.CLUSTER_REACHABLE);
+        }
+        if (local.learner()) {
+            return fail(
+                    local.label() + " is a learner, which some etcd versions would promote during the update.",
+                    new NextStep("Remove the learner", "etcd-agentctl leave"),
+                    new NextStep("Then add this host with its new address", "etcd-agentctl join ENDPOINT"));
+        }
+        if (settings.isEmpty()) {
+            return fail(
+                    "Cannot determine initial-advertise-peer-urls from etcd's settings.",
+                    CHECK_CONFIG,
+                    new NextStep(
+                            "To update the member manually",
+                            "etcdctl member update " + local.id().hex() + " --peer-urls=URL && etcd-agentctl restart"));
+        }
+        List<URI> urls = settings.get().advertisedUrls();
+        for (Member other : cluster.members().orElseThrow().without(local.id()).members()) {
+            if (!Collections.disjoint(other.peerUrls(), urls)) {
+                return fail(
+                        "The peer URL " + join(other.peerUrls()) + " belongs to " + other.label() + ".",
+                        CHECK_CONFIG,
+                        new NextStep(
+                                "If that member is permanently lost",
+                                "etcd-agentctl remove " + other.id().hex()));
+            }
+        }
+        return pass("The member list has " + join(local.peerUrls()) + ", and etcd's settings have " + join(urls) + ".");
+    }
+
+    /** Soft, because NAT or a proxy may forward the advertised address. */
+    private static GateResult peerListener(PeerSettings settings) {
+        String urls = join(settings.advertisedUrls());
+        return settings.listening()
+                ? pass("etcd will listen on " + urls + ".")
+                : fail(
+                                "etcd would not listen on " + urls + ".",
+                                "Correct listen-peer-urls. Override this gate only if NAT or a proxy forwards that address.")
+                        .withRetry(RetryOption.override(GateId.PEER_LISTENER));
+    }
+
+    private static String join(List<URI> urls) {
+        return GateMessages.join(urls, URI::toString);
+    }
+}

@@ -1,0 +1,140 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * Removes a member, local or remote, dead or alive, from the cluster. Every method is idempotent. The caller must hold
+ * a disruption record, so that no other member is stopped meanwhile.
+ */
+public final class MemberRemoval {
+
+    /** etcd refuses to remove a live voter until the others have been connected for 5 s (mayRemoveMember in server.go). */
+    private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(30);
+
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
+
+    /** Hosts in advertised client URLs that are useless to other hosts. */
+    private static final List<String> LOOPBACK_HOSTS = List.of("localhost", "127.0.0.1", "[::1]", "0.0.0.0");
+
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final EtcdFailover etcd;
+    private final DisruptionRecord disruptionRecord;
+    private final Keys keys;
+
+    public MemberRemoval(
+            ClusterObserver observer,
+            EtcdConnections connections,
+            EtcdFailover etcd,
+            DisruptionRecord disruptionRecord,
+            Keys keys) {
+        this.observer = observer;
+        this.connections = connections;
+        this.etcd = etcd;
+        this.disruptionRecord = disruptionRecord;
+        this.keys = keys;
+    }
+
+    /**
+     * Removes the member, after transferring its leadership if necessary. Retries for 30 seconds, but makes an attempt
+     * only while the remaining voters would have a quorum.
+     *
+     * @return a view in which a quorum confirms that the member is no longer listed
+     * @throws EtcdException if the removal was not confirmed; it may have taken effect anyway
+     */
+    public ClusterView remove(OperationRun run, MemberId member) throws EtcdException, InterruptedException {
+        Deadline deadline = run.time().after(REMOVAL_TIMEOUT);
+        while (true) {
+            ClusterView cluster = observer.observeCluster();
+            if (cluster.confirmsAbsenceOf(member)) {
+                return cluster;
+            }
+            try {
+                requestRemoval(run, cluster, member);
+            } catch (EtcdException e) {
+                if (deadline.isExpired() || e.kind() == EtcdException.Kind.PERMISSION_DENIED) {
+                    throw e;
+                }
+                run.reportProgress("retrying: " + e.getMessage());
+                run.sleep(POLL_INTERVAL);
+            }
+            run.events().recordHeartbeat();
+        }
+    }
+
+    private void requestRemoval(OperationRun run, ClusterView cluster, MemberId member) throws EtcdException {
+        if (!hasQuorumWithout(cluster, member)) {
+            throw new EtcdException(EtcdException.Kind.REFUSED, "the remaining voters would have no quorum");
+        }
+        Optional<MemberObservation> leader = cluster.observation(member).filter(MemberObservation::isLeader);
+        Optional<MemberObservation> successor = SafeStop.selectNewLeader(cluster, member);
+        if (leader.isPresent() && successor.isPresent()) {
+            connections
+                    .get(leader.get().endpoint().orElseThrow())
+                    .moveLeader(successor.get().member().id(), CALL_TIMEOUT);
+            run.reportProgress(
+                    "leadership transferred to " + successor.get().member().label());
+        }
+        etcd.call(CALL_TIMEOUT, (connection, timeout) -> connection.removeMember(member, timeout));
+    }
+
+    private static boolean hasQuorumWithout(ClusterView cluster, MemberId member) {
+        if (cluster.members().isEmpty() || cluster.isListStale()) {
+            return false;
+        }
+        MemberList remaining = cluster.members().get().without(member);
+        return remaining.voters().stream().filter(cluster::isServing).count() >= remaining.quorum();
+    }
+
+    /**
+     * Deletes the keys of a removed member, including a disruption record that it can no longer delete itself. The
+     * rollback detector deletes its high-water record, and a rollout skips its step.
+     */
+    public void cleanUp(MemberId removedMember) throws CoordinationException {
+        Optional<StoredDisruption> stored = disruptionRecord.read();
+        if (stored.isPresent() && stored.get().disruption().memberId().equals(removedMember.hex())) {
+            disruptionRecord.clear(stored.get().token());
+        }
+        Transaction deletion =
+                Transaction.begin().delete(keys.agent(removedMember)).delete(keys.diskSpace(removedMember));
+        CoordinationException.wrap(
+                "Cannot delete the keys of member " + removedMember.hex(), () -> etcd.commit(deletion, CALL_TIMEOUT));
+    }
+
+    /** Returns the step that adds a host to the cluster. */
+    public static NextStep joinStep(String purpose, ClusterView cluster) {
+        String endpoint = cluster.servingVoters().stream()
+                .flatMap(voter -> voter.clientUrls().stream())
+                .filter(url -> !LOOPBACK_HOSTS.contains(String.valueOf(url.getHost())))
+                .map(url -> ShellWords.quote(url.toString()))
+                .findFirst()
+                .orElse("ENDPOINT");
+        return new NextStep(purpose, "etcd-agentctl join " + endpoint);
+    }
+
+    /** Returns the consequences of a removal as sentences. The view may be from before or after the removal. */
+    public static List<String> describeImpact(ClusterView cluster, MemberId member) {
+        String tolerance = cluster.failureToleranceWithout(member).describe();
+        return List.of(
+                cluster.find(member).isPresent() ? "After the removal: " + tolerance : tolerance,
+                "Clients with fixed endpoints, such as kube-apiserver and Patroni, must be updated.");
+    }
+}

@@ -1,0 +1,230 @@
+package io.etcdagent.daemon.operation.membership;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.RemovalGates;
+import io.etcdagent.daemon.gates.RemovalGates.RemovalContext;
+import io.etcdagent.daemon.gates.StopGates.LockState;
+import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.MemberRemoval;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.membership.LeaveProcedure.DataLocator;
+import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Removes the local member from the cluster, stops etcd and moves its data aside. If the member has already been
+ * removed, only the local steps remain, and they need neither the restart lock nor a disruption record.
+ *
+ * <ul>
+ *   <li>etcd runs until it is removed, because a cluster of two needs its vote. It therefore needs no rescue timer.
+ *   <li>The unit and the data are changed only after a quorum has confirmed the removal.
+ *   <li>The start barrier is created before the data is moved, so a start is harmless at any time: etcd exits either
+ *       because it was removed, or because of the barrier.
+ * </ul>
+ */
+final class LeaveOperation extends MembershipOperation {
+
+    private static final Logger log = LoggerFactory.getLogger(LeaveOperation.class);
+
+    private final DataLocator dataLocator;
+    private final Gates gates;
+    private final MemberId member;
+
+    LeaveOperation(OperationRun run, MembershipServices services, DataLocator dataLocator) {
+        this(
+                run,
+                services,
+                dataLocator,
+                new Gates(services, dataLocator, run.node().member()));
+    }
+
+    private LeaveOperation(OperationRun run, MembershipServices services, DataLocator dataLocator, Gates gates) {
+        super(run, services, gates);
+        this.dataLocator = dataLocator;
+        this.gates = gates;
+        this.member = run.node().member();
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
+        try {
+            Optional<ClusterView> remainingCluster =
+                    run.checkpoint().isCommittedReplacement() ? resume() : checkAndRemove();
+            return remainingCluster.map(this::decommission).orElseGet(this::unconfirmedRemoval);
+        } catch (OperationAbortedException e) {
+            return run.undo(e);
+        } finally {
+            stop.releaseLock();
+        }
+    }
+
+    private Optional<ClusterView> checkAndRemove() throws OperationAbortedException, InterruptedException {
+        HealthObservation observation = services.observer().observe();
+        run.recordInvocationId();
+        if (observation.cluster().confirmsAbsenceOf(member)) {
+            List<GateView> failedGates = Gate.failed(gates.checkLocalHost(observation));
+            if (!failedGates.isEmpty()) {
+                throw OperationAbortedException.refused(failedGates);
+            }
+            run.enterPhase(Phase.REMOVE, run.node().label() + " has already been removed from the cluster");
+            run.commit();
+            return Optional.of(observation.cluster());
+        }
+        stop.acquireLock();
+        stop.awaitGates();
+        stop.transferLeadership();
+        ensureRecord(member);
+        run.enterPhase(Phase.REMOVE, "removing " + run.node().label() + " from the cluster");
+        stop.recheckAndCommit();
+        return removeMember(member);
+    }
+
+    private Optional<ClusterView> resume() throws OperationAbortedException {
+        Optional<ClusterView> remainingCluster = resumeRemoval(member);
+        // An operator may have added this host to the cluster again while the agent was down.
+        List<GateView> mismatch = Gate.failed(
+                        gates.checkLocalHost(services.observer().observe()))
+                .stream()
+                .filter(gate -> gate.is(GateId.SAME_MEMBER))
+                .toList();
+        if (remainingCluster.isPresent() && !mismatch.isEmpty()) {
+            throw OperationAbortedException.incomplete(
+                    Notice.of(run.node().label()
+                            + " was removed, but etcd was not stopped because this host has a new member."),
+                    mismatch);
+        }
+        return remainingCluster;
+    }
+
+    /** Performs the steps after the removal. All of them are idempotent. */
+    private OperationResult decommission(ClusterView remainingCluster) {
+        run.advance(Phase.MOVE_ASIDE, "stopping etcd and moving its data aside");
+        EtcdUnit unit = services.localEtcd().unit();
+        List<Path> oldData;
+        try {
+            DataDirectory data = dataLocator.locate();
+            data.blockStart(
+                    run.id(),
+                    run.node().label() + " left cluster " + run.node().cluster().hex() + " at "
+                            + run.checkpoint().startedAt() + ".");
+            // A previous operation may have left the timer armed.
+            run.timerRenewal().disarm();
+            unit.stop(SafeStop.STOP_TIMEOUT);
+            String suffix = "removed-" + member.hex() + "-" + run.id();
+            data.moveAside(suffix);
+            oldData = data.findMovedAside(suffix);
+        } catch (IOException | UnitException e) {
+            releaseCluster();
+            return unfinished(run.node().label() + " was removed, but cannot be shut down: " + e.getMessage());
+        }
+        Notice notice = Notice.of(run.node().label() + " has left the cluster.")
+                .withDetails(MemberRemoval.describeImpact(remainingCluster, member))
+                .withDetail("etcd is stopped. If " + unit.name()
+                        + " is started, etcd exits without creating a new cluster.")
+                .withDetails(oldData.stream()
+                        .map(path -> "The old data was preserved: " + path)
+                        .toList())
+                .withNext("To retire this host", "systemctl disable --now " + unit.name() + " etcd-agent.service")
+                .withNext(MemberRemoval.joinStep("To join the cluster again", remainingCluster));
+        return run.finish(
+                "deleting the member's keys and the disruption record",
+                () -> services.removal().cleanUp(member),
+                OperationResult.of(OperationState.SUCCEEDED, notice));
+    }
+
+    /** Deletes the disruption record early, so that a problem on a host that is no longer a member blocks no restart. */
+    private void releaseCluster() {
+        try {
+            services.removal().cleanUp(member);
+        } catch (CoordinationException e) {
+            log.warn("{}", e.getMessage());
+        }
+    }
+
+    @Override
+    List<String> describePlan(ClusterView cluster) {
+        List<String> plan = new ArrayList<>();
+        plan.add(run.node().label()
+                + (cluster.find(member).isPresent() ? " would be removed permanently." : " has already been removed."));
+        plan.add("etcd would be stopped and blocked from starting, and its data would be moved aside.");
+        plan.addAll(MemberRemoval.describeImpact(cluster, member));
+        return plan;
+    }
+
+    private static final class Gates extends MembershipGateCheck {
+
+        private final LocalEtcd localEtcd;
+        private final DataLocator dataLocator;
+        private final MemberId member;
+
+        Gates(MembershipServices services, DataLocator dataLocator, MemberId member) {
+            super(services);
+            this.localEtcd = services.localEtcd();
+            this.dataLocator = dataLocator;
+            this.member = member;
+        }
+
+        @Override
+        Optional<MemberId> affectedMember(ClusterView cluster) {
+            return Optional.of(member);
+        }
+
+        @Override
+        List<GateView> evaluate(
+                HealthObservation observation, LockState lock, RecordState record, Set<GateId> overrides) {
+            ClusterView cluster = observation.cluster();
+            List<GateView> results = new ArrayList<>();
+            if (!cluster.confirmsAbsenceOf(member)) {
+                RemovalContext context = new RemovalContext(
+                        cluster, member.hex(), lock, record, localEtcd.unit().name());
+                results.addAll(Gate.check(RemovalGates.LEAVE, context, overrides));
+            }
+            results.addAll(checkLocalHost(observation));
+            return results;
+        }
+
+        /** Checks that the agent can stop etcd and move its data aside, and that both belong to the leaving member. */
+        List<GateView> checkLocalHost(HealthObservation observation) {
+            Optional<MemberId> dataOwner = Optional.empty();
+            GateView dataGate;
+            try {
+                DataDirectory data = dataLocator.locate();
+                data.checkReplaceable();
+                dataOwner = data.readMetadata().map(metadata -> new MemberId(metadata.memberId()));
+                dataGate = GateView.pass(GateId.DATA_DIRECTORY, "The data in " + data.path() + " can be moved aside.");
+            } catch (IOException e) {
+                dataGate = GateView.fail(
+                        GateId.DATA_DIRECTORY,
+                        "Cannot move the data aside: " + e.getMessage() + ".",
+                        RemovalGates.removeFromAnotherHost(member));
+            }
+            return List.of(
+                    RemovalGates.checkUnit(observation, localEtcd.unit().manualCommands()),
+                    RemovalGates.checkSameMember(
+                            observation.cluster(), member, localEtcd.configuredMember(), dataOwner),
+                    dataGate);
+        }
+    }
+}

@@ -1,0 +1,63 @@
+package io.etcdagent.daemon.operation.membership;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.RemovalGates;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import java.io.IOException;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Supplier;
+
+/** Plugs {@link LeaveOperation} into the engine. */
+public final class LeaveProcedure extends MembershipProcedure {
+
+    /** Locates etcd's data directory. */
+    @FunctionalInterface
+    public interface DataLocator {
+
+        /** Returns the data directory, or throws if its location is unknown. */
+        DataDirectory locate() throws IOException;
+    }
+
+    private final DataLocator dataLocator;
+    private final Supplier<ClusterView> latestView;
+
+    /**
+     * Creates the procedure.
+     *
+     * @param latestView supplies the result of the latest health check without blocking
+     */
+    public LeaveProcedure(MembershipServices services, DataLocator dataLocator, Supplier<ClusterView> latestView) {
+        super(services);
+        this.dataLocator = dataLocator;
+        this.latestView = latestView;
+    }
+
+    @Override
+    public OperationKind kind() {
+        return OperationKind.LEAVE;
+    }
+
+    /** Returns the node of the last known local member, even if that has been removed. */
+    @Override
+    public Optional<LocalNode> localNode() {
+        ClusterView cluster = latestView.get();
+        return cluster.members().flatMap(list -> cluster.localId().map(member -> newNode(list.clusterId(), member)));
+    }
+
+    @Override
+    public Set<GateId> overridableGates() {
+        return Gate.overridable(RemovalGates.LEAVE);
+    }
+
+    @Override
+    public Operation create(OperationRun run) {
+        return new LeaveOperation(run, services, dataLocator);
+    }
+}

@@ -1,0 +1,146 @@
+package io.etcdagent.daemon.operation.membership;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.RemovalGates;
+import io.etcdagent.daemon.gates.RemovalGates.RemovalContext;
+import io.etcdagent.daemon.gates.StopGates.LockState;
+import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.operation.MemberRemoval;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/** Removes a dead member that runs on another host. Never stops or starts the local etcd. */
+final class RemoveOperation extends MembershipOperation {
+
+    private final Gates gates;
+
+    RemoveOperation(OperationRun run, MembershipServices services) {
+        this(
+                run,
+                services,
+                new Gates(services, Objects.requireNonNullElse(run.request().member(), "")));
+    }
+
+    private RemoveOperation(OperationRun run, MembershipServices services, Gates gates) {
+        super(run, services, gates);
+        this.gates = gates;
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
+        try {
+            ReplacementPlan plan = run.checkpoint().replacement();
+            if (plan != null) {
+                MemberId id = plan.removed().orElseThrow();
+                return finish(id, "Member " + id.hex(), resumeRemoval(id));
+            }
+            stop.acquireLock();
+            stop.awaitGates();
+            Member member = gates.target();
+            ensureRecord(member.id());
+            run.updateCheckpoint(checkpoint ->
+                    checkpoint.withReplacement(new ReplacementPlan(member.id().hex(), null, false)));
+            run.enterPhase(Phase.REMOVE, "removing " + member.label() + " from the cluster");
+            stop.recheckAndCommit();
+            return finish(member.id(), member.label(), removeMember(member.id()));
+        } catch (OperationAbortedException e) {
+            return run.undo(e);
+        } finally {
+            stop.releaseLock();
+        }
+    }
+
+    private OperationResult finish(MemberId member, String label, Optional<ClusterView> remainingCluster) {
+        if (remainingCluster.isEmpty()) {
+            return unconfirmedRemoval();
+        }
+        Notice notice = Notice.of(label + " was removed from the cluster.")
+                .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member))
+                .withNext(MemberRemoval.joinStep("To add a replacement, run on the new host", remainingCluster.get()))
+                .withNext("If the old host comes back, run there", "etcd-agentctl leave");
+        return run.finish(
+                "deleting the member's keys and the disruption record",
+                () -> {
+                    services.removal().cleanUp(member);
+                    run.removeRecord();
+                },
+                OperationResult.of(OperationState.SUCCEEDED, notice));
+    }
+
+    @Override
+    List<String> describePlan(ClusterView cluster) {
+        Member member = gates.target();
+        List<String> plan = new ArrayList<>();
+        plan.add(member.label() + " would be removed permanently.");
+        findRecord(member.id())
+                .ifPresent(stored -> plan.add("Its disruption record would be deleted: "
+                        + stored.disruption().describe()));
+        plan.addAll(MemberRemoval.describeImpact(cluster, member.id()));
+        return plan;
+    }
+
+    private Optional<StoredDisruption> findRecord(MemberId member) {
+        try {
+            return services.coordination()
+                    .record()
+                    .read()
+                    .filter(stored -> stored.disruption().memberId().equals(member.hex()));
+        } catch (CoordinationException ignored) {
+            // Only informational: the operation reads the record again.
+            return Optional.empty();
+        }
+    }
+
+    /** Resolves the name only once, so that all checks and the removal apply to the same member. */
+    private static final class Gates extends MembershipGateCheck {
+
+        private final String nameOrId;
+        private final String unit;
+        private @Nullable Member target;
+
+        Gates(MembershipServices services, String nameOrId) {
+            super(services);
+            this.nameOrId = nameOrId;
+            this.unit = services.localEtcd().unit().name();
+        }
+
+        Member target() {
+            return Objects.requireNonNull(target, "The member has not been identified");
+        }
+
+        @Override
+        Optional<MemberId> affectedMember(ClusterView cluster) {
+            if (target == null) {
+                target = RemovalGates.findMember(cluster, nameOrId).orElse(null);
+            }
+            return Optional.ofNullable(target).map(Member::id);
+        }
+
+        @Override
+        List<GateView> evaluate(
+                HealthObservation observation, LockState lock, RecordState record, Set<GateId> overrides) {
+            ClusterView cluster = observation.cluster();
+            String member = affectedMember(cluster).map(MemberId::hex).orElse(nameOrId);
+            return Gate.check(RemovalGates.REMOVE, new RemovalContext(cluster, member, lock, record, unit), overrides);
+        }
+    }
+}

@@ -1,0 +1,259 @@
+package io.etcdagent.daemon.operation.membership;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.PeerUrlGates;
+import io.etcdagent.daemon.gates.StopGates.LockState;
+import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.gates.StopGates.StopContext;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.preflight.PreflightReport.PeerSettings;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Changes the local member's peer URLs in the member list to those in etcd's settings, and restarts etcd.
+ *
+ * <p>The update precedes the stop, because it needs a quorum, and so that a rejected update changes nothing. The
+ * checkpoint stays in {@link Phase#UPDATE} until etcd is started again. An operation that is interrupted in that phase
+ * starts over, including its gates, unless only the start remains.
+ */
+final class UpdatePeerUrlOperation extends MembershipOperation {
+
+    private static final Logger log = LoggerFactory.getLogger(UpdatePeerUrlOperation.class);
+
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+
+    private static final NextStep START = new NextStep("To start it", "etcd-agentctl start");
+    private static final NextStep RESTART = new NextStep("To restart it", "etcd-agentctl restart");
+
+    private final Gates gates;
+    private final MemberId member;
+
+    /** Whether the member list is known to have the new URLs. */
+    private boolean updated;
+
+    UpdatePeerUrlOperation(OperationRun run, MembershipServices services) {
+        this(run, services, new Gates(run, services));
+    }
+
+    private UpdatePeerUrlOperation(OperationRun run, MembershipServices services, Gates gates) {
+        super(run, services, gates);
+        this.gates = gates;
+        this.member = run.node().member();
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
+        try {
+            if (run.checkpoint().isCommittedReplacement()) {
+                return resume();
+            }
+            Optional<OperationResult> skipped = skipIfUpToDate();
+            return skipped.isPresent() ? skipped.get() : updateAndRestart();
+        } catch (OperationAbortedException e) {
+            return undo(e);
+        } finally {
+            stop.releaseLock();
+        }
+    }
+
+    @Override
+    protected OperationResult dryRun() {
+        return skipIfUpToDate().orElseGet(super::dryRun);
+    }
+
+    private Optional<OperationResult> skipIfUpToDate() {
+        return isListed(gates.urls(), services.observer().observeCluster())
+                ? Optional.of(OperationResult.skipped(
+                        Notice.of("The peer URL of " + run.node().label() + " is up to date. Nothing was changed.")
+                                .withDetail("The member list and etcd's settings both have " + describeUrls() + ".")))
+                : Optional.empty();
+    }
+
+    /** Returns whether a quorum confirms that the member has exactly these peer URLs. */
+    private boolean isListed(List<URI> urls, ClusterView cluster) {
+        return !cluster.isListStale()
+                && cluster.find(member)
+                        .filter(entry -> Set.copyOf(entry.peerUrls()).equals(Set.copyOf(urls)))
+                        .isPresent();
+    }
+
+    private OperationResult updateAndRestart() throws OperationAbortedException, InterruptedException {
+        stop.acquireLock();
+        // The settings may have changed during the wait.
+        gates.runPreflight();
+        stop.awaitGates();
+        stop.transferLeadership();
+        run.recordInvocationId();
+        ensureRecord(member);
+        findRecord();
+        if (!run.wasKeptDown()) {
+            stop.armRescueTimer(SafeStop.MAX_STOP_DELAY);
+        }
+        run.enterPhase(Phase.UPDATE, "changing the peer URL to " + describeUrls());
+        stop.recheckAndCommit();
+        updateMember();
+        // The update may have taken several seconds.
+        stop.recheckAndCommit();
+        run.events().enterPhase(Phase.STOP, "stopping etcd");
+        return start(stop.stopEtcd().orElse(null));
+    }
+
+    private void findRecord() throws OperationAbortedException {
+        try {
+            run.findRecord();
+        } catch (CoordinationException e) {
+            throw OperationAbortedException.failed(e);
+        }
+    }
+
+    private void updateMember() throws OperationAbortedException {
+        List<URI> urls = gates.urls();
+        try {
+            services.etcd().call(CALL_TIMEOUT, (connection, timeout) -> connection.updateMember(member, urls, timeout));
+        } catch (EtcdException e) {
+            // Only the response may have been lost.
+            if (!isListed(urls, services.observer().observeCluster())) {
+                throw OperationAbortedException.failed(
+                        Notice.of("Cannot update the member: " + e.getMessage())
+                                .withNext("To retry", "etcd-agentctl update-peer-url"),
+                        e);
+            }
+        }
+        updated = true;
+    }
+
+    private OperationResult resume() throws OperationAbortedException, InterruptedException {
+        HealthObservation observation = services.observer().observe();
+        ClusterView cluster = observation.cluster();
+        updated = isListed(gates.urls(), cluster);
+        boolean updatePending =
+                !updated && !cluster.isListStale() && !gates.urls().isEmpty();
+        boolean stopPending =
+                observation.unit().filter(this::isOriginalInvocation).isPresent();
+        if (stopPending) {
+            try {
+                // Cancels a stop job that may still be queued in systemd, so that a refusal leaves etcd running.
+                services.lifecycle().starter().startOrFail();
+            } catch (UnitException e) {
+                log.warn("Cannot start etcd: {}", e.getMessage());
+                return start(null);
+            }
+        }
+        return stopPending || updatePending ? updateAndRestart() : start(null);
+    }
+
+    private boolean isOriginalInvocation(UnitState unit) {
+        return !unit.isDown()
+                && unit.activeState() != UnitState.ActiveState.DEACTIVATING
+                && run.checkpoint().isPreviousInvocation(unit);
+    }
+
+    private OperationResult start(@Nullable String stopFailure) throws InterruptedException {
+        try {
+            run.findRecord();
+            run.takeOverRecord();
+        } catch (CoordinationException e) {
+            // The quorum may depend on this member. Crash recovery removes a record that remains.
+            log.warn("{}", e.getMessage());
+        }
+        OperationResult result = services.lifecycle().startAndVerify(run, stopFailure);
+        return updated ? result.withDetail("Its peer URL is now " + describeUrls() + ".") : result;
+    }
+
+    private OperationResult undo(OperationAbortedException cause) {
+        OperationResult result = run.undo(cause);
+        if (!updated) {
+            return result;
+        }
+        Notice notice = new Notice(
+                "The peer URL of " + run.node().label() + " is now " + describeUrls() + ", but etcd was not restarted.",
+                result.notice().details(),
+                List.of(run.wasKeptDown() ? START : RESTART));
+        return new OperationResult(OperationState.FAILED, notice, result.gates(), result.unfinished(), null, false);
+    }
+
+    @Override
+    List<String> describePlan(ClusterView cluster) {
+        return List.of("The peer URL of " + run.node().label() + " would be changed to " + describeUrls()
+                + ", and etcd would be restarted.");
+    }
+
+    private String describeUrls() {
+        return gates.urls().stream().map(URI::toString).collect(Collectors.joining(", "));
+    }
+
+    /** Keeps the latest preflight, so that the URLs that are written are the ones that were checked. */
+    private static final class Gates extends MembershipGateCheck {
+
+        private final LocalEtcd localEtcd;
+        private final MemberId member;
+        private final boolean allowOutage;
+        private @Nullable PreflightReport preflight;
+
+        Gates(OperationRun run, MembershipServices services) {
+            super(services);
+            this.localEtcd = services.localEtcd();
+            this.member = run.node().member();
+            // A resumed operation has passed its gates before, so the operator has accepted any unavoidable outage.
+            this.allowOutage = run.request().allowOutage() || run.checkpoint().isCommittedReplacement();
+        }
+
+        PreflightReport runPreflight() {
+            preflight = localEtcd.runPreflight();
+            return preflight;
+        }
+
+        private PreflightReport preflight() {
+            return preflight == null ? runPreflight() : preflight;
+        }
+
+        /** Returns the peer URLs in etcd's settings, or an empty list if they are unknown. */
+        List<URI> urls() {
+            return preflight().peerSettings().map(PeerSettings::advertisedUrls).orElse(List.of());
+        }
+
+        @Override
+        Optional<MemberId> affectedMember(ClusterView cluster) {
+            return Optional.of(member);
+        }
+
+        @Override
+        List<GateView> evaluate(
+                HealthObservation observation, LockState lock, RecordState record, Set<GateId> overrides) {
+            StopContext context = new StopContext(
+                    observation,
+                    lock,
+                    record,
+                    localEtcd.configuredMember(),
+                    Optional.of(member),
+                    allowOutage,
+                    localEtcd.unit().manualCommands());
+            return PeerUrlGates.check(context, preflight(), overrides);
+        }
+    }
+}

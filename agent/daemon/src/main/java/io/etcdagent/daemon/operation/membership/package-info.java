@@ -1,0 +1,10 @@
+/**
+ * The operations that remove or update an existing member: leave, remove and update-peer-url.
+ *
+ * <p>Each changes the member list with a single call. After an interruption, the member list shows whether that call
+ * took effect, and thus whether the operation must be completed.
+ */
+@NullMarked
+package io.etcdagent.daemon.operation.membership;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,66 @@
+package io.etcdagent.daemon.gates;
+
+import static io.etcdagent.daemon.testing.ClusterFixture.of;
+import static io.etcdagent.daemon.testing.ClusterFixture.withFailedLocalMember;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.params.provider.Arguments.arguments;
+
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.preflight.PreflightReport.PeerSettings;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.GateView;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+
+final class PeerUrlGatesTest {
+
+    private static final PreflightReport NEW_ADDRESS = preflight(9, true, Kind.PEER_URL_MISMATCH);
+
+    /** The description, the cluster, the preflight and the root causes of the refusal. */
+    static Stream<Arguments> updates() {
+        return Stream.of(
+                arguments("running on the old address", of(3), NEW_ADDRESS, ""),
+                arguments("down", withFailedLocalMember(3), NEW_ADDRESS, ""),
+                arguments("down, like another host", withFailedLocalMember(5).unreachable(5), NEW_ADDRESS, ""),
+                arguments("running while another member is down", of(5).unreachable(5), NEW_ADDRESS, "others-healthy"),
+                arguments("single member", of(1), NEW_ADDRESS, "quorum-without-me"),
+                arguments("single member with an accepted outage", of(1).allowOutage(), NEW_ADDRESS, ""),
+                arguments(
+                        "learner",
+                        ClusterFixture.withLeader(3, 2).removed(1).learner(1).voter(4, "m4"),
+                        NEW_ADDRESS,
+                        "no-learner-joining, peer-url"),
+                arguments("URL of another member", of(3), preflight(2, true), "peer-url"),
+                arguments("unknown settings", of(3), PreflightReport.PASSED, "peer-url"),
+                arguments("old listen address", of(3), preflight(9, false), "peer-listener"),
+                arguments(
+                        "certificate lacks the address",
+                        of(3),
+                        preflight(9, true, Kind.INVALID_CERTIFICATE),
+                        "next-start"));
+    }
+
+    @ParameterizedTest(name = "{0}")
+    @MethodSource("updates")
+    void check_failsExpectedGates(
+            String description, ClusterFixture cluster, PreflightReport preflight, String expected) {
+        List<GateView> gates = PeerUrlGates.check(cluster.stopContext(), preflight, Set.of());
+
+        assertEquals(expected, Gate.joinNames(GateView.rootCauses(Gate.failed(gates))));
+    }
+
+    private static PreflightReport preflight(int address, boolean listening, Kind... findings) {
+        return new PreflightReport(
+                Stream.of(findings)
+                        .map(kind -> new PreflightFinding(kind, "Problem.", "Remedy"))
+                        .toList(),
+                Optional.of(new PeerSettings(List.of(ClusterFixture.peerUrl(address)), listening)));
+    }
+}

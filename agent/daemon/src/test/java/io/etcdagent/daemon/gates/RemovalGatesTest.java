@@ -1,0 +1,125 @@
+package io.etcdagent.daemon.gates;
+
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.of;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.params.provider.Arguments.arguments;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.gates.RemovalGates.RemovalContext;
+import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.gates.StopGates.StopContext;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+
+final class RemovalGatesTest {
+
+    private static final Duration STALE = Duration.ofSeconds(30);
+
+    /** The description, the cluster, the member to remove and the root causes of the refusal. */
+    static Stream<Arguments> removals() {
+        return Stream.of(
+                arguments("dead, by name", of(3).unreachable(3), "m3", ""),
+                arguments("dead, by ID", of(3).unreachable(3), id(3).hex(), ""),
+                arguments("two of five dead", of(5).unreachable(4).unreachable(5), "m5", ""),
+                arguments("dead learner", of(3).learner(4).unreachable(4), "m4", ""),
+                arguments("never started", of(3).unstarted(4, false), id(4).hex(), ""),
+                arguments("owns the record", of(3).unreachable(3).record(new RecordState.Owned("op")), "m3", ""),
+                arguments("running", of(3), "m3", "member-dead"),
+                arguments("only a port is open", of(3).unreachable(3, Liveness.ALIVE), "m3", "member-dead"),
+                arguments("timeouts", of(3).unreachable(3, Liveness.UNKNOWN), "m3", "host-lost"),
+                arguments("local member", of(3), "m1", "member-identified"),
+                arguments("unknown name", of(3), "m9", "member-identified"),
+                arguments("empty name", of(3).unstarted(4, true), "", "member-identified"),
+                arguments("duplicate name", of(3).voter(4, "m3").unreachable(3), "m3", "member-identified"),
+                arguments("no quorum", of(3).unreachable(2).unreachable(3).listAge(STALE), "m3", "cluster-reachable"),
+                arguments("may hold the only copy", of(3).unreachable(3).rolledBack(2), "m3", "remaining-quorum"),
+                arguments(
+                        "another member's record",
+                        of(3).unreachable(3).record(new RecordState.OwnedByOther("m2")),
+                        "m3",
+                        "no-other-disruption"));
+    }
+
+    @ParameterizedTest(name = "{0}")
+    @MethodSource("removals")
+    void remove_failsExpectedGates(String description, ClusterFixture cluster, String member, String expected) {
+        assertEquals(expected, rootCauses(RemovalGates.REMOVE, cluster, member, Set.of()));
+    }
+
+    @Test
+    void remove_allGatesOverridden_stillRefusesLiveMember() {
+        Set<GateId> all = Set.of(GateId.values());
+
+        assertEquals("", rootCauses(RemovalGates.REMOVE, of(3).unreachable(3, Liveness.UNKNOWN), "m3", all));
+        assertEquals("member-dead", rootCauses(RemovalGates.REMOVE, of(3), "m3", all));
+    }
+
+    static Stream<Arguments> departures() {
+        return Stream.of(
+                arguments("three voters", of(3), ""),
+                arguments("two voters", of(2), ""),
+                arguments("local member is down", ClusterFixture.withFailedLocalMember(3), ""),
+                arguments("last member", of(1), "remaining-quorum"),
+                arguments("last voter", of(1).learner(2), "remaining-quorum"),
+                arguments("one of two remaining voters is dead", of(3).unreachable(3), "remaining-quorum"),
+                arguments("one of four remaining voters is dead", of(5).unreachable(5), "others-healthy"),
+                arguments("an unstarted voter would count", of(2).unstarted(3, false), "remaining-quorum"),
+                arguments("lagging voter", of(3).applied(2, 1), "caught-up"),
+                arguments("alarm", of(3).alarm(2, "CORRUPT"), "no-alarm"));
+    }
+
+    @ParameterizedTest(name = "{0}")
+    @MethodSource("departures")
+    void leave_failsExpectedGates(String description, ClusterFixture cluster, String expected) {
+        assertEquals(expected, rootCauses(RemovalGates.LEAVE, cluster, "m1", Set.of()));
+    }
+
+    @Test
+    void checkSameMember_dataOrSettingsOfAnotherMember_fails() {
+        ClusterView cluster = of(3).cluster();
+        Optional<ConfiguredMember> m1 =
+                Optional.of(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
+        Optional<ConfiguredMember> m2 =
+                Optional.of(ClusterFixture.configured("m2", Optional.empty(), ClusterFixture.peerUrl(2)));
+
+        assertTrue(RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(1)))
+                .passed());
+        assertFalse(RemovalGates.checkSameMember(cluster, id(1), m1, Optional.of(id(2)))
+                .passed());
+        assertFalse(RemovalGates.checkSameMember(cluster, id(1), m2, Optional.empty())
+                .passed());
+    }
+
+    @Test
+    void checkSameMember_replacementHasTakenOverName_passes() {
+        ClusterView cluster =
+                ClusterFixture.withLeader(3, 2).removed(1).voter(4, "m1").cluster();
+        Optional<ConfiguredMember> configured =
+                Optional.of(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
+
+        assertTrue(RemovalGates.checkSameMember(cluster, id(1), configured, Optional.of(id(1)))
+                .passed());
+    }
+
+    private static String rootCauses(
+            List<Gate<RemovalContext>> gates, ClusterFixture cluster, String member, Set<GateId> overrides) {
+        StopContext inputs = cluster.stopContext();
+        RemovalContext context =
+                new RemovalContext(cluster.cluster(), member, inputs.lock(), inputs.record(), "etcd.service");
+        return Gate.joinNames(GateView.rootCauses(Gate.failed(Gate.check(gates, context, overrides))));
+    }
+}
