@@ -77,7 +77,7 @@ public final class ClusterProbe {
 
         public static final BootstrapPeers NONE = new BootstrapPeers("", List.of(), List.of(), List.of());
 
-        /** Returns whether the list shares a remote member with the configuration. */
+        /** Returns whether the list contains a remote member whose peer URL is in the configuration. */
         private boolean matches(MemberList list) {
             return list.members().stream()
                     .filter(member -> !isLocal(member))
@@ -495,7 +495,9 @@ public final class ClusterProbe {
                 : Optional.of("member " + status.memberId().hex());
     }
 
-    /** Performs a linearizable read and then fetches the member list. The list is confirmed only in this order. */
+    /**
+     * Performs a linearizable read and then fetches the member list. The read confirms the list only if it comes first.
+     */
     private static ProbeResponse queryDetails(EtcdConnection connection, MemberStatus status, Deadline deadline) {
         Optional<String> readFailure = Optional.empty();
         // A learner rejects linearizable reads, but its member list is still useful.

@@ -162,12 +162,12 @@ public record ClusterView(
         }
     }
 
-    /** Returns all statuses, including those from an unexpected member. */
+    /** Returns all statuses, including those returned by a different member than the one queried. */
     public Stream<MemberStatus> statuses() {
         return observations.stream().flatMap(observation -> observation.status().stream());
     }
 
-    /** Returns the status of each member, omitting statuses from an unexpected member. */
+    /** Returns the status of each member, omitting statuses returned by a different member than the one queried. */
     public Map<Member, MemberStatus> statusByMember() {
         Map<Member, MemberStatus> statuses = new LinkedHashMap<>();
         for (MemberObservation observation : observations) {
@@ -218,7 +218,7 @@ public record ClusterView(
         return others + (servingVoters().isEmpty() ? 0 : 1) > 1;
     }
 
-    /** Returns the mismatched cluster at the local endpoint, if it is the only live cluster. */
+    /** Returns the other cluster that serves the local endpoint, provided that it is the only live cluster. */
     public Optional<OtherCluster> replacementCluster() {
         if (clusterMismatch.isEmpty() || isSplit()) {
             return Optional.empty();

@@ -133,7 +133,7 @@ public final class HealthMonitor implements AutoCloseable {
     private final Time time;
     private final Loop loop;
 
-    // Guarded by this. Checks are numbered when they start, because a result may reflect the state at that time.
+    // Guarded by this. Checks are numbered when they start, because a result may be as old as the start of its check.
     private long lastStarted;
     private long lastSucceeded;
     private long lastFailed;

@@ -30,7 +30,10 @@ public final class MemberCache {
 
     private static final String FILE_NAME = "members.json";
 
-    /** A changed list is written immediately. A new confirmation time alone is written at most this often. */
+    /**
+     * A changed list is written immediately. If only the confirmation time has changed, the file is rewritten at this
+     * interval.
+     */
     private static final Duration MAX_WRITE_INTERVAL = Duration.ofMinutes(10);
 
     /**

@@ -52,7 +52,10 @@ public final class OtherClusters implements AutoCloseable {
     /** How long to skip an address that turned out to be an alias of a member of this cluster. */
     private static final Duration ALIAS_MAX_AGE = Duration.ofMinutes(1);
 
-    /** Joins a node to a cluster that was rebuilt on another node, even if its old member is still running. */
+    /**
+     * The command that joins a node to a cluster that was rebuilt on another node, even if its old member is still
+     * running.
+     */
     public static final String JOIN_COMMAND = "etcd-agentctl recover --yes";
 
     private final EtcdConnections connections;
@@ -208,7 +211,8 @@ public final class OtherClusters implements AutoCloseable {
             return false;
         }
         if (view.servingVoters().isEmpty()) {
-            // At a member's endpoint, this is the same cluster, which has regained its quorum since the check.
+            // If the URL is a member's endpoint, this is not a fork but the same cluster, which has regained its quorum
+            // since the check.
             return !isEndpoint(view, url);
         }
         for (Member voter : view.servingVoters()) {
@@ -252,7 +256,8 @@ public final class OtherClusters implements AutoCloseable {
                     "This host has split off, and the other members still have a quorum. On this host, run: "
                             + rejoinCommand(unit)));
         }
-        // A manually restored member has etcd's default name. A rebuilt cluster may be the one to keep.
+        // A manually restored member has etcd's default name, so it is not mistaken for a rebuilt cluster. A rebuilt
+        // cluster is never treated as stray, because it may be the one to keep.
         boolean othersAreStray = hasQuorum
                 && view.otherClusters().stream()
                         .allMatch(otherCluster -> isEndpoint(view, otherCluster.endpoint())

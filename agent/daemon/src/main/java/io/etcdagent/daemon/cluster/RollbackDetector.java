@@ -85,8 +85,8 @@ public final class RollbackDetector implements AutoCloseable {
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
     /**
-     * Raft logs its state early during startup. This limit exceeds the number of lines that etcd writes before the
-     * agent reads the log.
+     * The number of log lines to search. Raft logs its state early during startup, so the limit must exceed the number
+     * of lines that etcd writes before the agent reads the log.
      */
     private static final int MAX_LOG_LINES = 2000;
 
@@ -364,7 +364,10 @@ public final class RollbackDetector implements AutoCloseable {
         return record.acceptance() == null ? 0 : record.acceptance().generation();
     }
 
-    /** Clears the accepted marks and findings, unless this or a later acceptance was already applied. Thread-safe. */
+    /**
+     * Applies an acceptance by clearing the marks and findings that it covers, unless it or a later one was already
+     * applied. Thread-safe.
+     */
     public synchronized void apply(Acceptance newAcceptance) {
         if (!newAcceptance.clusterId().equals(clusterId) || newAcceptance.generation() <= acceptedGeneration()) {
             return;
@@ -389,8 +392,8 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Returns the mismatched cluster at the local endpoint, if an operator has accepted it as the successor on any of
-     * its hosts. Makes no call unless it is the only live cluster. Thread-safe.
+     * Returns the other cluster that serves the local endpoint, if an operator on any of its hosts has accepted it as
+     * the successor of this node's cluster. Makes no request unless it is the only live cluster. Thread-safe.
      */
     public Optional<MemberList> acceptedSuccessor(ClusterView view) {
         OtherCluster successor = view.replacementCluster().orElse(null);

@@ -17,8 +17,8 @@ public record TlsAdvice(TlsFailure failure, String cause) {
                     + " etcd-agentctl rolling-restart";
 
     /**
-     * Returns advice for the failure with the lowest {@link TlsFailure} ordinal, so that a restart is advised only if
-     * the certificates on all hosts match this node's CA file.
+     * Returns advice for the failure that is declared first in {@link TlsFailure}. That order ensures that a restart is
+     * advised only if the certificates on all hosts match this node's CA file.
      *
      * @param port {@code client} or {@code peer}
      */

@@ -76,7 +76,10 @@ class NewConnectionProbeIT {
         }
     }
 
-    /** The rejection races with the end of the client's handshake, and missing it once would let a restart proceed. */
+    /**
+     * Repeats the probe, because the rejection races with the end of the client's handshake, and a single missed
+     * rejection would let a restart proceed.
+     */
     private void assertEveryProbeIsRejected(ClusterView view, TestCertificates ca) throws InterruptedException {
         Optional<ClientTls> tls = Optional.of(new ClientTls(files(ca), System::nanoTime));
         try (TestConnections connections = TestConnections.plain()) {

@@ -67,10 +67,10 @@ class UnitInvocationTest {
                 withoutOperation("reboot, etcd down before", A_STOPPED, invocation("boot 2", "B", true), REBOOTED),
                 withoutOperation(
                         "reboot, etcd down before and afterwards", A_STOPPED, invocation("boot 2", null, false), null),
-                withOperation("agent restart, observed after the stop", atStop, A_RUNNING, A_STOPPED, null),
-                withOperation("agent restart, observed after the start", restarted, A_RUNNING, B_RUNNING, null),
+                withOperation("restart by the agent, observed after the stop", atStop, A_RUNNING, A_STOPPED, null),
+                withOperation("restart by the agent, observed after the start", restarted, A_RUNNING, B_RUNNING, null),
                 withOperation(
-                        "agent restart, observed while down and after the start",
+                        "restart by the agent, observed while down and after the start",
                         restarted,
                         A_STOPPED,
                         B_RUNNING,
@@ -80,12 +80,12 @@ class UnitInvocationTest {
                 withOperation("manual start and stop during maintenance", stopped, B_RUNNING, B_STOPPED, STOPPED),
                 withOperation("start after a failed maintenance stop", failedStop, A_STOPPED, B_RUNNING, null),
                 withOperation(
-                        "manual restart after agent restart",
+                        "manual restart after a restart by the agent",
                         restarted,
                         B_RUNNING,
                         invocation("boot", "C", true),
                         RESTARTED),
-                withOperation("manual stop after agent restart", restarted, B_RUNNING, B_STOPPED, STOPPED),
+                withOperation("manual stop after a restart by the agent", restarted, B_RUNNING, B_STOPPED, STOPPED),
                 withOperation(
                         "reboot during the stop phase", atStop, A_RUNNING, invocation("boot 2", "B", true), REBOOTED),
                 withOperation(
@@ -99,7 +99,7 @@ class UnitInvocationTest {
                 withOperation("manual restart after defragmentation", defragmented, A_RUNNING, B_RUNNING, RESTARTED),
                 withOperation("third start attempt", atStop, B_STOPPED, invocation("boot", "C", true), null),
                 withOperation("failed start attempt", atStop, B_RUNNING, B_STOPPED, null),
-                withOperation("agent start after maintenance", starting, A_STOPPED, B_RUNNING, null),
+                withOperation("start by the agent after maintenance", starting, A_STOPPED, B_RUNNING, null),
                 withOperation(
                         "manual stop before the stop phase",
                         restart(RUNNING, Phase.RESCUE_TIMER),
@@ -119,7 +119,7 @@ class UnitInvocationTest {
                         B_RUNNING,
                         RESTARTED),
                 withOperation(
-                        "agent restart that recovered late",
+                        "restart by the agent whose verification timed out",
                         restart(FAILED, Phase.VERIFY),
                         A_RUNNING,
                         B_RUNNING,
