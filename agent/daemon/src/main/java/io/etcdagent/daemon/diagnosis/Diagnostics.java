@@ -27,10 +27,16 @@ import java.util.stream.Stream;
 /** Collects evidence about the local member and diagnoses why it is down or unhealthy. Thread-safe. */
 public final class Diagnostics implements Supplier<DiagnosisReport> {
 
-    /** A Go crash prints about 200 lines after the cause, and a rejected peer causes hundreds per second. */
+    /**
+     * The number of log lines to read. A Go crash prints about 200 lines after its cause, and a rejected peer causes
+     * hundreds of lines per second.
+     */
     private static final int MAX_LOG_LINES = 2000;
 
-    /** Exceeds systemd's restart delay plus the time that etcd needs to fail again. */
+    /**
+     * How long an automatic restart counts as recent. Exceeds systemd's restart delay plus the time that etcd needs to
+     * fail again.
+     */
     private static final Duration MAX_RESTART_AGE = Duration.ofMinutes(1);
 
     private final NodeIdentity node;
@@ -149,7 +155,10 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
                 time -> FileChange.latest(files).filter(change -> change.time().isAfter(time)));
     }
 
-    /** Certificates are the only files that a running etcd reloads. Errors that still apply will be logged again. */
+    /**
+     * Drops the lines that were logged before the TLS files last changed. These are the only files that a running etcd
+     * reloads, and errors that still apply will be logged again.
+     */
     private static EtcdLog dropStaleCertificateErrors(EtcdLog log, LocalMember member) {
         FileChange change = FileChange.latest(tlsFiles(member)).orElse(null);
         if (change == null || log.relevantInvocation().stage() == InvocationLog.Stage.LOADING_DATA) {

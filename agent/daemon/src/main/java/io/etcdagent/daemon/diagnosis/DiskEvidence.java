@@ -85,8 +85,8 @@ record DiskEvidence(
     }
 
     /**
-     * Without a WAL, etcd bootstraps regardless of the other files. A WAL on a separate disk does not count if the data
-     * directory is empty.
+     * Met if the member has data, which requires a WAL: without one, etcd bootstraps regardless of the other files. A
+     * WAL on a separate disk does not count if the data directory is empty.
      */
     static ConditionResult dataPresent(Evidence evidence) {
         return evaluateContents(evidence, DiskEvidence::hasData);

@@ -206,7 +206,8 @@ record Evidence(
     }
 
     /**
-     * The precondition for rejected connections. Such lines may be old, and they cannot explain a member that is down.
+     * The precondition for log lines about rejected connections. Such lines may be old, and they cannot explain a
+     * member that is down.
      */
     ConditionResult anyRunningMemberNotServing() {
         ConditionResult result = anyMember(
@@ -231,7 +232,10 @@ record Evidence(
         return cluster().liveness(member) == Liveness.DEAD;
     }
 
-    /** Without a quorum, etcd continuously logs secondary errors, and its alarms are unreadable. */
+    /**
+     * Met if no voter is serving. Used as an exclusion, because without a quorum etcd continuously logs secondary
+     * errors and its alarms are unreadable.
+     */
     ConditionResult noServingVoter() {
         return ConditionResult.of(
                 cluster().members().isPresent() && cluster().servingVoters().isEmpty(), "No voter is serving.");
@@ -288,7 +292,8 @@ record Evidence(
     }
 
     /**
-     * Requires proof, because a member that rejects this agent or is unreachable from it may still serve other clients.
+     * Met only if the loss of the quorum is proven, because a member that rejects this agent or is unreachable from it
+     * may still serve other clients.
      */
     ConditionResult noQuorum() {
         MemberList list = cluster().members().orElse(null);
@@ -338,10 +343,10 @@ record Evidence(
         return evidence -> {
             // Before 3.6, etcd raises CORRUPT with member ID 0.
             String affectedMembers = evidence.cluster().alarms().stream()
-                    .filter(alarmActive -> alarmActive.kind().equals(kind))
-                    .map(alarmActive -> alarmActive.member().isNone()
+                    .filter(alarm -> alarm.kind().equals(kind))
+                    .map(alarm -> alarm.member().isNone()
                             ? "an unspecified member (etcd does not report which member differs)"
-                            : evidence.cluster().label(alarmActive.member()))
+                            : evidence.cluster().label(alarm.member()))
                     .collect(Collectors.joining(", "));
             if (!affectedMembers.isEmpty()) {
                 return ConditionResult.met("The " + kind + " alarm is active for " + affectedMembers + ".");

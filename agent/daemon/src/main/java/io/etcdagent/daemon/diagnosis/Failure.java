@@ -10,8 +10,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A known etcd failure and how to recognize it. The failure is diagnosed if its entire proof is met, or if a log line
- * matches and no precondition is unmet. Texts may contain the placeholders of {@link Evidence#expand}.
+ * A known etcd failure and how to recognize it. The failure is diagnosed if all conditions in {@code proof} are met, or
+ * if a log line matches and no precondition is unmet. Texts may contain the placeholders of {@link Evidence#expand}.
  *
  * @param logPatterns alternative patterns for etcd's log; empty if the failure is not logged
  * @param preconditions the conditions that confirm a matching line, which may be old

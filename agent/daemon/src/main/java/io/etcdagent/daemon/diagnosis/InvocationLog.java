@@ -13,8 +13,8 @@ import java.util.stream.IntStream;
 
 /**
  * The log of one etcd invocation: which startup stage it reached and why it exited. The analysis depends only on etcd's
- * startup sequence (etcdmain/etcd.go, embed/etcd.go), not on specific errors. Under systemd, capnslog, the default
- * logger of 3.4, writes bare messages without a timestamp, level or package.
+ * startup sequence (etcdmain/etcd.go and embed/etcd.go in etcd), not on specific errors. Under systemd, the default
+ * logger of etcd 3.4 (capnslog) writes bare messages without a timestamp, level or package.
  */
 record InvocationLog(List<String> lines) {
 

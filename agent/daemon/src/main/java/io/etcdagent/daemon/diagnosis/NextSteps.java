@@ -172,7 +172,10 @@ final class NextSteps {
                 .toList();
     }
 
-    /** Returns the steps that decide between waiting and rebuilding. Only a member's own agent can inspect its data. */
+    /**
+     * Returns the steps that help the operator decide between waiting and rebuilding. Only a member's own agent can
+     * inspect its data.
+     */
     static List<String> restoreQuorum(Evidence evidence) {
         Optional<String> joinStep = joinOtherCluster(evidence);
         if (joinStep.isPresent()) {

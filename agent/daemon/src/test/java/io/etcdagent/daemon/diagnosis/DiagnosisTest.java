@@ -152,7 +152,7 @@ final class DiagnosisTest {
         assertTrue(cause.avoid().contains("--force-new-cluster"), cause.avoid());
     }
 
-    /** etcd logs nothing in this case. */
+    /** etcd logs nothing if systemd cannot set up its process, so the diagnosis relies on the exit status. */
     @Test
     void diagnose_unitSetupFailure_namesSetting() {
         FindingView cause = cause(assertFindings(List.of(UNIT_SETUP_FAILED), crashLooping(3, 200)));
@@ -164,7 +164,7 @@ final class DiagnosisTest {
     }
 
     @Test
-    void diagnose_unknownPanic_isOnlyAFallback() {
+    void diagnose_unknownPanic_isReportedOnlyWithoutKnownCause() {
         String panic = "panic: unrecognized error";
         EvidenceFixture fixture = crashLooping(3, 2)
                 .withLog(
@@ -245,7 +245,7 @@ final class DiagnosisTest {
     }
 
     @Test
-    void diagnose_unknownHostWithoutData_omitsAgentStart() {
+    void diagnose_unknownHostWithoutData_doesNotSuggestStartCommand() {
         EvidenceFixture fixture = down(STOPPED_UNIT)
                 .disk(diskWithoutData(DirectoryState.EMPTY))
                 .cluster(cluster -> cluster.noMemberList().local(Optional.empty()));
@@ -255,7 +255,7 @@ final class DiagnosisTest {
     }
 
     @Test
-    void diagnose_agentRetryingStart_omitsStart() {
+    void diagnose_agentRetryingStart_doesNotSuggestStart() {
         assertFalse(steps(assertFindings(
                         List.of(SETTINGS_REJECTED),
                         crashLooping(3, 2).restarting().withLog(UNKNOWN_FLAG_LINE)))
@@ -339,7 +339,7 @@ final class DiagnosisTest {
     }
 
     @Test
-    void diagnose_uncreatableDataDirectory_omitsChown() {
+    void diagnose_uncreatableDataDirectory_doesNotSuggestChown() {
         String line =
                 "2026-12-25 20:56:39.089841 C | etcdmain: cannot access data directory: mkdir m1.etcd: permission denied";
         EvidenceFixture fixture = crashLooping(3, 1)

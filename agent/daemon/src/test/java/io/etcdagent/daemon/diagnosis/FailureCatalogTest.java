@@ -81,7 +81,7 @@ final class FailureCatalogTest {
 
     @ParameterizedTest
     @MethodSource("failures")
-    void failure_hasSamplesFromSeveralVersionsOrProof(Failure failure) throws IOException {
+    void failure_hasLogSamplesFromSeveralVersionsOrProofConditions(Failure failure) throws IOException {
         Set<String> versions = samples().stream()
                 .filter(sample -> sample.id().equals(failure.id().wireName()))
                 .map(LogSample::version)

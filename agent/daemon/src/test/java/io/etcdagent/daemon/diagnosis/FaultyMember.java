@@ -62,7 +62,7 @@ final class FaultyMember implements AutoCloseable {
         this.directory = directory;
         this.defaultSettings = variables(member.command());
         this.settings.putAll(defaultSettings);
-        // The kernel kills etcd when its parent thread exits.
+        // The kernel kills etcd when the thread that started it exits, so it is started from a long-lived thread.
         this.launcher = Executors.newSingleThreadExecutor(task -> {
             Thread thread = new Thread(task, "faulty-member-launcher");
             thread.setDaemon(true);
