@@ -244,7 +244,10 @@ final class Agent implements AutoCloseable {
                 .toList();
     }
 
-    /** Starts the agent. The control socket is opened first, because an agent without one must not touch etcd. */
+    /**
+     * Starts the agent. The control socket is opened first, because an agent that cannot be controlled must not stop or
+     * start etcd.
+     */
     void start() throws IOException, UnitException {
         tlsListener = config.tlsListener()
                 .map(settings -> new TlsListener(settings, routes, threads.streamExecutor, host.time()))

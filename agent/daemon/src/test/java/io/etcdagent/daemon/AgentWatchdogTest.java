@@ -76,7 +76,7 @@ class AgentWatchdogTest {
             return notifySocket.count(KEEP_ALIVE) == previousCount;
         });
 
-        // By now, any other loop that made no progress would also count as stalled.
+        // The stall timeout has passed, so keep-alives resume only if all other loops have kept making progress.
         unblockLatch.countDown();
         notifySocket.awaitNext(KEEP_ALIVE);
     }

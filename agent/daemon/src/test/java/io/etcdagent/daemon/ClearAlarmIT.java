@@ -293,7 +293,8 @@ final class ClearAlarmIT {
         agent.start();
         agent.awaitReady();
         assertEquals("NOSPACE", alarms().get(0).alarm());
-        // The restarted agent cannot report its disk space during the alarm, so only it may defragment its member.
+        // The restarted agent cannot publish its free disk space during the alarm, so no other agent may defragment its
+        // member.
         assertTrue(clear(agents.get(2)).gates().stream().allMatch(gate -> gate.is(GateId.DISK_SPACE)));
         if (!alarms().isEmpty()) {
             assertEquals(OperationState.SUCCEEDED, clear(agent).state());

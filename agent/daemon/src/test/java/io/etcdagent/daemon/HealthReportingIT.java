@@ -65,28 +65,28 @@ final class HealthReportingIT {
                             && report.skippedChecks().isEmpty());
         }
 
-        Exposition page = Await.until(
+        Exposition metrics = Await.until(
                 "all metrics are reported", TIMEOUT, agent::metrics, HealthReportingIT::isHealthyAndMeasured);
-        assertEquals(agent.metric("etcd_server_quota_backend_bytes"), page.value("etcd_agent_quota_bytes"));
+        assertEquals(agent.metric("etcd_server_quota_backend_bytes"), metrics.value("etcd_agent_quota_bytes"));
         assertEquals(
                 Set.of(agents.leader().name()),
-                page.findAll("etcd_agent_member_is_leader").stream()
+                metrics.findAll("etcd_agent_member_is_leader").stream()
                         .filter(sample -> sample.value() == 1)
                         .map(sample -> sample.labels().getOrDefault("member", ""))
                         .collect(Collectors.toSet()));
         double startTimeSeconds =
                 ProcessHandle.current().info().startInstant().orElseThrow().toEpochMilli() / 1e3;
-        assertEquals(startTimeSeconds, page.value("process_start_time_seconds"), 1.5);
-        assertTrue(page.value("process_resident_memory_bytes") > 16 << 20, page::toString);
+        assertEquals(startTimeSeconds, metrics.value("process_start_time_seconds"), 1.5);
+        assertTrue(metrics.value("process_resident_memory_bytes") > 16 << 20, metrics::toString);
     }
 
-    private static boolean isHealthyAndMeasured(Exposition page) {
-        return page.value("etcd_agent_health_stale") == 0
-                && page.value("etcd_agent_cluster_verdict", "verdict", "healthy") == 1
-                && page.findAll("etcd_agent_member_high_water_index").size() == 3
-                && page.findAll("etcd_agent_disk_free_bytes").size() == 1
-                && page.findAll("etcd_agent_etcd_metrics_up").stream().allMatch(sample -> sample.value() == 1)
-                && !page.findAll("etcd_agent_quota_bytes").isEmpty();
+    private static boolean isHealthyAndMeasured(Exposition metrics) {
+        return metrics.value("etcd_agent_health_stale") == 0
+                && metrics.value("etcd_agent_cluster_verdict", "verdict", "healthy") == 1
+                && metrics.findAll("etcd_agent_member_high_water_index").size() == 3
+                && metrics.findAll("etcd_agent_disk_free_bytes").size() == 1
+                && metrics.findAll("etcd_agent_etcd_metrics_up").stream().allMatch(sample -> sample.value() == 1)
+                && !metrics.findAll("etcd_agent_quota_bytes").isEmpty();
     }
 
     /** The member's own agent reports the cause. Its peers stay healthy and report only that it is unreachable. */

@@ -13,7 +13,10 @@ final class LimitedHeapAgent {
 
     private LimitedHeapAgent() {}
 
-    /** Returns an agent with the given maximum heap. The release values are in packaging/packages/native/Program.java. */
+    /**
+     * Returns an agent program with the given maximum heap. The heap sizes of the release build are defined in
+     * packaging/packages/native/Program.java.
+     */
     static AgentProgram withHeap(int heapMib, Map<String, String> settings) {
         Map<String, String> environment = new HashMap<>(settings);
         environment.put(

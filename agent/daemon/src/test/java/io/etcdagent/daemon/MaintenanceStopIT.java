@@ -70,7 +70,10 @@ final class MaintenanceStopIT {
         assertRefused(() -> unlock(agent, stopId, false), "There is no disruption record");
     }
 
-    /** Simulates a start by a reboot or package upgrade, using an agent that has lost its checkpoint. */
+    /**
+     * Simulates etcd being started by a reboot or a package upgrade: without its checkpoint, the test agent starts etcd
+     * at startup.
+     */
     @Test
     void stop_memberStartedExternally_keepsRecordUntilStart() throws Exception {
         agent.runToSuccess(OperationKind.STOP);

@@ -162,10 +162,10 @@ final class RebuildIT {
         assertEquals(2, listFiles(first.dataDirectory()).size(), "exactly one copy of the old data must be kept");
     }
 
-    /** When the quorum is lost, this node has already been removed and its start is blocked. */
+    /** The quorum is lost after the recovery has removed this node's member and blocked its start. */
     @Test
     @Tag("long")
-    void rebuild_recoveryLostQuorum_usesItsSnapshot() throws Exception {
+    void rebuild_recoveryLostQuorum_usesRecoverySnapshot() throws Exception {
         FaultInjectingAgent.restartAsProcess(first);
         first.destroyEtcd();
         FaultPoints points = FaultPoints.of(first);

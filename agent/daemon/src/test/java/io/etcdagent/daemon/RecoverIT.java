@@ -76,7 +76,7 @@ final class RecoverIT {
         assertEquals(1, hashes().size());
     }
 
-    /** A typical case is a planned disk replacement. */
+    /** Recovers a member that was stopped for maintenance, as for a planned disk replacement. */
     @Test
     void recover_stoppedMemberUnderLoad_keepsOldData() throws Exception {
         String oldMemberId = memberId();
@@ -208,8 +208,8 @@ final class RecoverIT {
     }
 
     /**
-     * Reuses the same failed member for each fault point, which works because nothing is changed. Finally the member is
-     * started manually.
+     * Reuses the same failed member for each fault point, which works because the interrupted recoveries change
+     * nothing. After the last one, the member is repaired and started manually.
      */
     @Test
     @Tag("long")
@@ -245,7 +245,7 @@ final class RecoverIT {
         target.runToSuccess(OperationKind.RESTART);
     }
 
-    /** Starts etcd with the marker in its environment, so that the agent recognizes the process. */
+    /** Starts etcd with AGENT_UNIT_STATE_DIR in its environment, by which the agent recognizes the process. */
     private void startEtcdManually() throws IOException {
         Commands.run(List.of(
                 "sh",

@@ -102,7 +102,7 @@ final class RolloutExecutionIT {
     }
 
     /** Starts a rollout of the first member, and suspends its agent after all gates have passed. */
-    private RolloutTracker startRolloutAndHoldAfterGates() throws Exception {
+    private RolloutTracker startRolloutAndSuspendAfterGates() throws Exception {
         points.arm("check.after");
         RolloutTracker rollout = RolloutTracker.restart(agents, last, first);
         points.awaitReached();
@@ -114,7 +114,7 @@ final class RolloutExecutionIT {
         first.terminate();
         first.start(Map.of("GATE_TIMEOUT_SECONDS", "1"));
         agents.awaitHealthy();
-        RolloutTracker rollout = startRolloutAndHoldAfterGates();
+        RolloutTracker rollout = startRolloutAndSuspendAfterGates();
         second.killEtcd(observer);
         points.disarm();
 
@@ -177,7 +177,7 @@ final class RolloutExecutionIT {
 
     @Test
     void rollout_learnerJoins_waitsAndExcludesIt() throws Exception {
-        RolloutTracker rollout = startRolloutAndHoldAfterGates();
+        RolloutTracker rollout = startRolloutAndSuspendAfterGates();
         Etcdctl etcdctl = new Etcdctl(last.endpoint());
         String learnerId = etcdctl.addLearner("newcomer", "http://127.0.0.9:2380", TIMEOUT);
         rollout.await(

@@ -34,7 +34,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests that the agent discovers its TLS settings from etcd's configuration, using Kubespray's file layout. */
+/**
+ * Tests that the agent discovers its TLS settings from etcd's configuration, using the file layout of a cluster
+ * installed by Kubespray.
+ */
 class TlsDiscoveryIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -89,7 +92,7 @@ class TlsDiscoveryIT {
         addresses.close();
     }
 
-    /** Finds the agent's etcd process by the marker in its environment. */
+    /** Finds the agent's etcd process by the AGENT_UNIT_STATE_DIR variable in its environment. */
     private Optional<ProcessHandle> etcd() {
         String marker = "AGENT_UNIT_STATE_DIR=" + stateDirectory;
         return ProcessHandle.allProcesses()
@@ -108,7 +111,7 @@ class TlsDiscoveryIT {
         return addresses.address(1) + ":2391";
     }
 
-    /** Starts an agent that is subject to file permissions even as root, like the agent on a Kubespray host. */
+    /** Starts an agent that is subject to file permissions even if the tests run as root. */
     private Process startUnprivileged(String... arguments) throws IOException {
         ProcessBuilder agent = AgentProcesses.builder(ChildProcessMain.class);
         agent.command().addAll(List.of(arguments));

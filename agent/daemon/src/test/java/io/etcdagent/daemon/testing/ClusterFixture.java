@@ -37,7 +37,7 @@ import java.util.function.Consumer;
 
 /**
  * Builds observations of a cluster of members m1, m2, ... from the perspective of m1. Initially all gates pass, and
- * each method changes one aspect. Member IDs have the top bit set, as half of all real IDs do.
+ * each method changes one aspect. Member IDs have the top bit set, to catch code that treats them as signed.
  */
 public final class ClusterFixture {
 

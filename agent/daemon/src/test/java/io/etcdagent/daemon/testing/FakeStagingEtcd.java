@@ -7,7 +7,7 @@ import java.util.Optional;
 /** Provides the {@link StagingEtcd} for tests that never create a member. */
 public final class FakeStagingEtcd {
 
-    /** Fails its check and cannot be started. */
+    /** An instance that fails its check and cannot be started. */
     public static final StagingEtcd UNAVAILABLE = new StagingEtcd(
             () -> {
                 throw new UnitException("this test has no unit");

@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Creates observations of members m1, m2, ... with m1 as the leader. Member IDs have the top bit set, as half of all
- * real IDs do.
+ * Creates observations of members m1, m2, ... with m1 as the leader. Member IDs have the top bit set, to catch code
+ * that treats them as signed.
  */
 public final class Observations {
 
