@@ -48,7 +48,7 @@ public final class AgentRoutes {
     /** The Prometheus text exposition format, which is served regardless of the Accept header. */
     private static final String METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8";
 
-    /** RFC 9512. */
+    /** The YAML media type (RFC 9512). */
     private static final String YAML = "application/yaml";
 
     private static final String OPERATION = Routes.OPERATIONS + "/{id}";

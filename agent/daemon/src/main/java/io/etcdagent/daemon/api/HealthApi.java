@@ -72,7 +72,7 @@ public final class HealthApi implements AgentApi.Health {
     /**
      * Creates an instance.
      *
-     * @param staleAfter how long a cached absence of the disruption record is trusted
+     * @param staleAfter how long a cached "no disruption record" result remains valid while reads fail
      * @param nodeWarnings supplies local problems that probing the members does not reveal, each with its remedy
      */
     public HealthApi(
@@ -159,7 +159,7 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public MembersView members() {
-        // Avoid reporting a member that has just recovered as down.
+        // Refresh first, so that a member that has just recovered is not reported as down.
         refresh();
         return monitor.members();
     }
@@ -196,8 +196,8 @@ public final class HealthApi implements AgentApi.Health {
     }
 
     /**
-     * Returns the reason why the disruption record degrades the cluster, if it does. A record blocks all other
-     * restarts, so it counts even if every member is healthy.
+     * Returns the reason why the cluster is degraded by a disruption record, or empty if it is not. A record blocks all
+     * other restarts, so it degrades the cluster even if every member is healthy.
      */
     static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
         CachedDisruption.State state = cached.state();

@@ -43,7 +43,7 @@ public final class LockApi implements AgentApi.Locks {
     private final EtcdFailover etcd;
     private final Supplier<Optional<MemberList>> members;
 
-    /** Creates an instance that resolves member names with the cached list from {@code members}. */
+    /** Creates an instance. The {@code members} supplier provides the cached member list for resolving member names. */
     public LockApi(
             RestartLock lock,
             DisruptionRecord record,

@@ -116,7 +116,8 @@ public final class OperationsApi implements AgentApi.Operations {
     @Override
     public OperationView cancel(String id, Caller caller) throws ApiException {
         try {
-            // The same request acknowledges a data mismatch, which is only reported after the point of no return.
+            // Canceling also acknowledges a data mismatch. A mismatch is reported only after the operation can no
+            // longer be canceled, so the two cases never overlap.
             if (!operations.acknowledge(id)) {
                 operations.cancel(id);
             }

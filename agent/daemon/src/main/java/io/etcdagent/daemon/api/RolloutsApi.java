@@ -107,8 +107,8 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         }
 
         /**
-         * Forwards a state, and completes the stream if the rollout is idle or has been replaced by another. Outdated
-         * states are skipped, because the agent may have read them before the subscription started.
+         * Sends a rollout update to the subscriber, and completes the stream if the rollout is idle or has been
+         * replaced. Skips outdated updates, which the agent may have read before the subscription started.
          */
         void send(RolloutView rollout) {
             if (ended || rollout.revision() < lastRevision) {

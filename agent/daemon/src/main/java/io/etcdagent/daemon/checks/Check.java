@@ -11,7 +11,7 @@ import java.util.regex.Pattern;
 
 /**
  * The detailed health checks, in display order. The default thresholds are based on etcd's documentation, source code
- * and alerting rules (contrib/mixin).
+ * and alerting rules.
  */
 public enum Check {
     DISK_FREE(

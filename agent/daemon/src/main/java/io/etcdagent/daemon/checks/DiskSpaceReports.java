@@ -36,7 +36,7 @@ public final class DiskSpaceReports implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(DiskSpaceReports.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
 
-    /** Reports understate the free space by this fraction, so that they stay valid through small changes. */
+    /** Reports understate the free space by one sixteenth, so that they remain valid after small changes. */
     private static final int SLACK_DIVISOR = 16;
 
     /** The value stored in etcd. */
@@ -116,8 +116,9 @@ public final class DiskSpaceReports implements AutoCloseable {
     }
 
     /**
-     * Returns whether a report is still usable: it must not allow a defragmentation that lacks the required space, and
-     * it must not understate scarce space by more than 25%.
+     * Returns whether a published report is still accurate enough. It must not claim the space required for a
+     * defragmentation if that space is no longer free. If it claims less than required, it must be at most 25% below
+     * the actual free space.
      */
     static boolean isAccurate(long reported, long free, long required) {
         return reported >= required ? free >= required : free >= reported && free - free / 4 <= reported;

@@ -33,7 +33,7 @@ public record EtcdMetrics(
 
     private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
 
-    /** Matches a sample of the relevant metrics, in the Prometheus text format as etcd writes it. */
+    /** Matches one line of an {@code etcd_disk_*} or {@code etcd_server_*} metric in the Prometheus text format. */
     private static final Pattern SAMPLE = Pattern.compile(
             "^(etcd_(?:disk|server)_\\w+(?:\\{le=\"" + NUMBER + "\"\\})?) (" + NUMBER + ")\n", Pattern.MULTILINE);
 
@@ -152,7 +152,7 @@ public record EtcdMetrics(
         return value == null ? OptionalDouble.empty() : OptionalDouble.of(value);
     }
 
-    /** Returns whether both scrapes can be from the same etcd process, whose counters never decrease. */
+    /** Returns whether both scrapes may come from the same etcd process. A counter that decreased means a restart. */
     boolean isSameProcess(EtcdMetrics previous) {
         return walFsync.count() >= previous.walFsync.count();
     }

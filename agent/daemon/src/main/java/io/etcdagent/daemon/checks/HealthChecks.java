@@ -50,7 +50,7 @@ public record HealthChecks(
     /** The size of two WAL segments, which etcd preallocates. With less free space, etcd will soon fail. */
     private static final long MIN_FREE_BYTES = 128L << 20;
 
-    /** Applies to the quota and the open file limit. */
+    /** The usage of the quota, or of the open file limit, at which the check becomes critical. */
     private static final double CRITICAL_PERCENT = 95;
 
     /** Fragmentation of smaller databases is harmless (upstream alert etcdDatabaseHighFragmentationRatio). */
@@ -62,7 +62,7 @@ public record HealthChecks(
     /** With fewer samples, p99 is simply the maximum. */
     private static final long MIN_SAMPLES = 100;
 
-    /** Reserved by etcd for internal use and unavailable to clients (reservedInternalFDNum in embed/etcd.go). */
+    /** The number of file descriptors that etcd reserves for internal use and does not offer to clients. */
     private static final long RESERVED_FILE_DESCRIPTORS = 150;
 
     /** The suffix of {@code /proc/PID/exe} when the executable has been deleted (proc(5)). */
@@ -100,7 +100,7 @@ public record HealthChecks(
         try {
             return switch (check) {
                 case DISK_FREE -> diskFree();
-                case QUOTA_USAGE -> quotaUse();
+                case QUOTA_USAGE -> quotaUsage();
                 case FRAGMENTATION -> fragmentation();
                 case FSYNC_LATENCY -> latency(check, "WAL fsync", EtcdMetrics::walFsync);
                 case COMMIT_LATENCY -> latency(check, "Backend commit", EtcdMetrics::backendCommit);
@@ -108,7 +108,7 @@ public record HealthChecks(
                 case RAFT_LAG -> raftLag();
                 case CERTIFICATE_EXPIRY -> certificateExpiry();
                 case OPEN_FILES -> openFiles();
-                case BINARY_REPLACED -> programReplaced();
+                case BINARY_REPLACED -> binaryReplaced();
             };
         } catch (NoResultException e) {
             return view(check, CheckState.UNKNOWN, "No result: " + e.getMessage() + ".", null, null);
@@ -168,8 +168,8 @@ public record HealthChecks(
                         + " | sort -h'. Enlarge the file system or delete unrelated files. Never delete anything in member/");
     }
 
-    /** etcd counts the whole file against the quota, including free pages. */
-    private CheckView quotaUse() throws NoResultException {
+    /** Checks the database size against the quota. etcd counts the whole file, including free pages. */
+    private CheckView quotaUsage() throws NoResultException {
         // The quota is fixed while etcd runs, so an old measurement is still valid.
         NodeMeasurements node = latest.orElseThrow(HealthChecks::noMeasurementException);
         OptionalLong quota = node.quota();
@@ -267,7 +267,7 @@ public record HealthChecks(
                         + " The usual causes are slow disks and networks. On each node, run: etcd-agentctl health --detail");
     }
 
-    /** Learners are excluded, because they are still catching up. */
+    /** Checks the lag of the slowest voter. Learners are excluded, because they may still be catching up. */
     private CheckView raftLag() throws NoResultException {
         // An applied index of 0 means that the field was not sent.
         Map.Entry<Member, MemberStatus> slowest = cluster.statusByMember().entrySet().stream()
@@ -348,7 +348,7 @@ public record HealthChecks(
     }
 
     /** Detects that the executable was replaced on disk, for example by a package upgrade. */
-    private CheckView programReplaced() throws NoResultException {
+    private CheckView binaryReplaced() throws NoResultException {
         String executable = process().executable();
         boolean replaced = executable.endsWith(DELETED_SUFFIX);
         return evaluate(

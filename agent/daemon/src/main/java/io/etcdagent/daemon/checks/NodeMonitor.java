@@ -32,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class NodeMonitor implements AutoCloseable {
 
-    /** Each measurement costs etcd a few milliseconds to serve its metrics. */
+    /** The default interval between measurements. Serving each scrape takes etcd a few milliseconds. */
     public static final Duration INTERVAL = Duration.ofMinutes(1);
 
     /** How long scrapes are retained for computing rates. */
@@ -162,7 +162,8 @@ public final class NodeMonitor implements AutoCloseable {
 
     /**
      * Takes a measurement and returns the delay until the next one. The delay is shorter after the first measurement,
-     * when etcd's PID is not known yet, and after a critical result, which degrades the node until it clears.
+     * which lacks etcd's PID, and after a critical result, so that the node is not reported as degraded for longer than
+     * necessary.
      */
     private Duration poll() {
         boolean first = latest == null;

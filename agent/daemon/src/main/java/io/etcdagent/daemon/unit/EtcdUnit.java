@@ -10,7 +10,7 @@ public interface EtcdUnit {
     /** Returns the unit name, such as {@code etcd.service}. */
     String name();
 
-    /** Returns the commands with which an operator can manage the unit without the agent. */
+    /** Returns the commands that an operator can use to manage the unit without the agent. */
     ManualCommands manualCommands();
 
     /** Returns the current state of the unit. */

@@ -37,7 +37,7 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
             if (permissionError.isPresent()) {
                 return permissionError;
             }
-            // The directories on the path to a symlink's target would not be checked.
+            // Reject symlinks, because the permissions of the target's parent directories are not checked.
             if (Files.isSymbolicLink(file)) {
                 return Optional.of(file + " is a symbolic link. Replace it with a regular file");
             }

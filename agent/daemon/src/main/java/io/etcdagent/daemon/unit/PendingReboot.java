@@ -70,11 +70,12 @@ record PendingReboot(Path root) {
         if (!result.succeeded()) {
             throw new IOException(command + " exited with status " + result.exitStatus());
         }
-        // needrestart's README.batch.md: 2 is an ABI-compatible upgrade, 3 a version upgrade.
+        // In needrestart's batch output, kernel status 2 means an ABI-compatible upgrade is pending, and 3 a version
+        // upgrade.
         return result.stdout().lines().anyMatch(line -> line.matches("NEEDRESTART-KSTA: [23]"));
     }
 
-    /** Returns the boot time on the wall clock, which file timestamps also use (proc_stat(5)). */
+    /** Returns the boot time as wall-clock time, so that it can be compared with file timestamps (proc_stat(5)). */
     private Instant bootTime() throws IOException {
         return Files.readAllLines(root.resolve("proc/stat")).stream()
                 .filter(line -> line.startsWith("btime "))

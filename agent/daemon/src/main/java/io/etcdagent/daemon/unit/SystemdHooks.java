@@ -195,7 +195,10 @@ public final class SystemdHooks implements Hooks {
             };
         }
 
-        /** Resets the unit. Starting an active unit is a no-op, so it would report the previous result. */
+        /**
+         * Clears the result of the previous run. Otherwise, starting a unit that is still active would be a no-op and
+         * report that result again.
+         */
         void resetPreviousInvocation() throws UnitException {
             HookState state = state(readProperties());
             try {

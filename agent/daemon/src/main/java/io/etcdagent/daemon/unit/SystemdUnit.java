@@ -47,7 +47,7 @@ public final class SystemdUnit implements EtcdUnit {
     private static final Pattern STARTING_PATTERN = Pattern.compile("Starting .*\\.\\.\\.");
     private static final Pattern STARTED_PATTERN = Pattern.compile("Started .*\\.");
 
-    /** systemd's messages about a unit that are not prefixed with the unit name (src/core/job.c). */
+    /** Matches the systemd job status messages, which are not prefixed with the unit name. */
     private static final Pattern SYSTEMD_MESSAGE_PATTERN =
             Pattern.compile("(?:Starting|Started|Stopped|Stopping|Failed to start) .*\\.");
 
