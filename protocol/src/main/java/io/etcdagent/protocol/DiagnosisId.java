@@ -83,7 +83,7 @@ public enum DiagnosisId implements WireEnum {
     NEXT_START,
     START_BLOCKED,
 
-    // Reported when a node joins a cluster that replaced its own
+    // Reported when a node would join a cluster that has replaced the node's original cluster
     CLUSTER_REPLACED,
     CLUSTER_REBUILT
 }

@@ -5,7 +5,7 @@ import io.avaje.jsonb.Json;
 /**
  * How many more members can fail before the cluster loses its quorum. Learners do not count.
  *
- * @param members the number of healthy voters in excess of the quorum, and never negative
+ * @param members the number of healthy voters in excess of the quorum, or 0 if there is no quorum
  */
 @Json
 public record FailureTolerance(int members, int voters, int healthyVoters) {

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The result of checking one gate, that is, one precondition of an operation.
  *
- * @param name the wire name of a {@link GateId}, possibly of a later version
+ * @param name the wire name of a {@link GateId}, or of a gate that was added in a later version
  * @param hard whether the gate cannot be overridden
  * @param evidence what the agent observed, in complete sentences
  * @param remedy free-form advice that does not fit a single command, or null

@@ -35,8 +35,8 @@ public record HealthReport(
     }
 
     /**
-     * Returns whether the headline should come from the node rather than the cluster. This includes a stale report,
-     * whose cluster verdict cannot be trusted.
+     * Returns whether the summary line should describe the node rather than the cluster. That is the case if the node's
+     * verdict is worse, or if the report is stale and its cluster verdict cannot be trusted.
      */
     public static boolean isNodeWorse(ClusterHealth cluster, NodeHealth node) {
         return node.stale() || cluster.verdict().worst(node.verdict()) != cluster.verdict();

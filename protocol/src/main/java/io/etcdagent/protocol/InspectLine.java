@@ -50,7 +50,7 @@ public record InspectLine(
      * The first line of a data stream.
      *
      * @param memberId the member that served the read
-     * @param revision the revision of the read. For a watch, changes after this revision are sent. 0 for leases
+     * @param revision the revision of the read, or 0 for leases. A watch sends the changes after this revision
      * @param stale whether the read was serializable, so that the data may be stale
      */
     @Json

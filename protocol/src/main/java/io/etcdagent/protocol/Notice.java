@@ -25,8 +25,8 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
     }
 
     /**
-     * Returns a copy with the given detail appended. A missing final period is added, unless the detail contains a colon:
-     * the text after it may be a command or a path, which must stay exactly as it is.
+     * Returns a copy with the given detail appended. Adds a final period if it is missing, unless the detail contains a
+     * colon, because the text after a colon may be a command or a path.
      */
     public Notice withDetail(String detail) {
         boolean isComplete = detail.endsWith(".") || detail.contains(": ");
@@ -49,7 +49,7 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
         return new Notice(summary, details, append(next, step));
     }
 
-    /** Returns a notice with the given summary, in which the summary of this notice becomes the first detail. */
+    /** Returns a notice with {@code outcome} as its summary and this notice's summary as its first detail. */
     public Notice asCauseOf(String outcome) {
         return new Notice(outcome, List.of(), next).withDetail(summary).withDetails(details);
     }

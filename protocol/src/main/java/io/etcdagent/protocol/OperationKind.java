@@ -38,7 +38,7 @@ public enum OperationKind implements WireEnum {
     /** Changes the local member's peer URLs in the member list to those in its settings, and restarts etcd. */
     UPDATE_PEER_URL;
 
-    /** Returns whether the operation remains in effect until a start ends it. */
+    /** Returns whether the operation stays in effect until an explicit {@link #START}. */
     public boolean needsExplicitStart() {
         return this == STOP || this == REBOOT_LOCK;
     }

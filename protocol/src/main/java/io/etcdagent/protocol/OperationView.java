@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  * @param phase the current or final phase
  * @param message a one-line status
  * @param requestedBy the caller, as identified by the agent
- * @param gates the gates that refused the operation, are being waited for, or were overridden
+ * @param gates the gates that failed or were overridden
  * @param dbSize the result of a successful defragmentation
  * @param notice the structured form of the message, once the operation has finished
  */

@@ -17,7 +17,7 @@ public enum Phase implements WireEnum {
     /** Write the disruption record to etcd. */
     RECORD,
 
-    /** Compact old revisions (NOSPACE cleanup only). */
+    /** Compact old revisions (only when clearing NOSPACE). */
     COMPACT,
 
     /** Defragment the database. This replaces the phases from {@link #RESCUE_TIMER} to {@link #START}. */
@@ -62,6 +62,9 @@ public enum Phase implements WireEnum {
     /** Compare the new member's data with another member's (recovery only). */
     COMPARE,
 
-    /** Remove the rescue timer, the disruption record and the restart lock. A NOSPACE cleanup disarms the alarms. */
+    /**
+     * Disarm the rescue timer, remove the disruption record and release the restart lock. When clearing NOSPACE, disarm
+     * the alarms.
+     */
     CLEANUP
 }

@@ -56,7 +56,7 @@ public record RolloutView(
      *
      * @param phase the current or final phase of the member's operation
      * @param message the current activity, the result or, in a dry run, the reason for the member's position
-     * @param gates the gates that are being waited for or that refused the operation
+     * @param gates the failed gates that are delaying the operation or caused it to be refused
      * @param log for a failed member, the last lines of etcd's log, oldest first
      * @param dbSize the result of a successful defragmentation
      * @param notice the structured form of the message, once an agent has reported on the member

@@ -51,7 +51,7 @@ public final class Routes {
 
     public static final String OCTET_STREAM = "application/octet-stream";
 
-    /** RFC 9457, section 3. */
+    /** The media type of problem documents (RFC 9457). */
     public static final String PROBLEM_JSON = "application/problem+json";
 
     private Routes() {}

@@ -3,7 +3,7 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 
 /**
- * The body of {@code POST /v1/lock/unlock}, which removes the disruption record on behalf of its owner.
+ * The body of {@code POST /v1/lock/unlock}, which removes the disruption record of an abandoned operation.
  *
  * @param operation the operation ID in the record, which proves that the caller has read it
  * @param reason the reason for the audit log

@@ -50,7 +50,7 @@ public final class Journalctl {
         return lastLines(readPage(invocationId, lines, Optional.empty()).lines(), lines);
     }
 
-    /** An entry can span several lines, so journalctl may return more lines than requested. */
+    /** Returns the last lines. An entry can span several lines, so journalctl may return more than requested. */
     private static List<String> lastLines(List<String> allLines, int lines) {
         return List.copyOf(allLines.subList(Math.max(0, allLines.size() - lines), allLines.size()));
     }

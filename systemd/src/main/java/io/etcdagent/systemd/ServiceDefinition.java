@@ -86,7 +86,7 @@ public record ServiceDefinition(
                 lastValue(properties, "User"),
                 lastValue(properties, "Group"),
                 parseAssignments(lastValue(properties, "SupplementaryGroups")),
-                // The prefix marks the directory as optional.
+                // Strip the prefix that marks the directory as optional.
                 lastValue(properties, "WorkingDirectory").replaceFirst("^[!-]", ""),
                 lastValue(properties, "NeedDaemonReload").equals("yes"));
     }

@@ -162,7 +162,7 @@ public final class AgentClient {
         return get(Routes.ROLLOUTS, RolloutsView.class);
     }
 
-    /** Pauses the rollout. A member that is already down is started first. */
+    /** Pauses the rollout. If a member is already down, its operation completes first. */
     public RolloutView pauseRollout(RolloutChangeRequest request) throws AgentException {
         return post(Routes.PAUSE_ROLLOUT, request, Optional.empty(), RolloutView.class);
     }

@@ -21,7 +21,7 @@ import java.util.concurrent.TimeUnit;
  */
 final class Connection implements AutoCloseable {
 
-    /** Effectively infinite. */
+    /** A timeout of 100 years, which is effectively infinite. */
     static final Duration NO_TIMEOUT = Duration.ofDays(36_500);
 
     private final SocketChannel channel;

@@ -15,7 +15,7 @@ import java.util.Optional;
  */
 public final class DataStream implements AutoCloseable {
 
-    /** Fits the largest value that an agent reads from etcd, base64-encoded, plus the rest of its line. */
+    /** Large enough for a line that contains the largest value an agent reads from etcd, base64-encoded. */
     private static final int MAX_LINE_BYTES = 8 << 20;
 
     private final Exchange exchange;

@@ -115,8 +115,8 @@ public final class TlsTransport extends Transport {
     }
 
     /**
-     * In TLS 1.3, the client completes the handshake before the server verifies the client certificate, so the alert
-     * may be lost.
+     * Treats an early close as a rejected client certificate. In TLS 1.3, the client completes the handshake before the
+     * server verifies its certificate, so the client may never receive the server's alert.
      */
     @Override
     Reason earlyCloseReason() {

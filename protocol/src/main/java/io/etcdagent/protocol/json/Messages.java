@@ -29,7 +29,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Messages {
 
-    /** The parser reports positions only in its exception messages. */
+    /** Matches the input position, which the parser reports only as part of a message. */
     private static final Pattern POSITION = Pattern.compile("(?:at )?at position: ([0-9]{1,9})");
 
     // Shared by the whole process, because creating a Jsonb appends to static lists that are not thread-safe.

@@ -30,7 +30,8 @@ public final class KeyManagers {
         PrivateKey key = keyFile.privateKey();
         checkKeyMatches(chain.get(0).getPublicKey(), key, certFile.path(), keyFile.path());
         try {
-            // The default key store type encrypts the key with 10,000 iterations, which would dominate startup time.
+            // Use JKS: the default type (PKCS12) encrypts the key with 10,000 iterations, which would dominate startup
+            // time.
             KeyStore keyStore = KeyStore.getInstance("JKS");
             keyStore.load(null, null);
             keyStore.setKeyEntry("identity", key, NO_PASSWORD, chain.toArray(X509Certificate[]::new));
