@@ -91,7 +91,7 @@ final class AgentOptions {
                                 .withNext("To protect it", "chmod o= " + ShellWords.quote(key.toString())));
             }
         } catch (IOException | UnsupportedOperationException ignored) {
-            // The key was just read, so its file system must lack POSIX permissions.
+            // The key was just read successfully, so the file system probably does not support POSIX permissions.
         }
     }
 }

@@ -84,7 +84,7 @@ final class AuthCommands {
             return isPrefix(start, end) ? startKey + "*" : "[" + startKey + ", " + KeyFormat.format(end) + ")";
         }
 
-        /** Returns whether the range covers exactly the keys with the prefix {@code from}. */
+        /** Returns whether the range covers exactly the keys with the prefix {@code start}. */
         private static boolean isPrefix(byte[] start, byte[] end) {
             int last = end.length - 1;
             return start.length == end.length

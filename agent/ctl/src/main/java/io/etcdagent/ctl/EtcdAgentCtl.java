@@ -135,7 +135,7 @@ final class EtcdAgentCtl {
         }
     }
 
-    /** Returns the notice of a problem, or its detail as a notice if it has none. */
+    /** Returns the problem's notice, or creates one from its detail message. */
     static Notice toNotice(Problem problem) {
         Notice notice = problem.notice();
         return notice != null ? notice : Notice.of(problem.detail());
@@ -145,7 +145,9 @@ final class EtcdAgentCtl {
         this.parseResult = parseResult;
     }
 
-    /** Returns the current command line, extended by the options that make the gates pass, if such options exist. */
+    /**
+     * Returns the current command line plus the options that make the failed gates pass, or empty if there are none.
+     */
     Optional<FollowUpCommand> retryCommand(List<GateView> gates) {
         return parseResult == null ? Optional.empty() : FollowUpCommand.forRetry(gates, parseResult);
     }

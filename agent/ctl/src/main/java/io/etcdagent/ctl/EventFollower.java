@@ -61,7 +61,7 @@ final class EventFollower<T extends Record> {
      * Passes each event to {@code listener}, and returns the last event.
      *
      * @param interruptNotice printed if the process is interrupted with Ctrl-C
-     * @throws CommandException if the agent stays unreachable, or no longer has the operation
+     * @throws CommandException if the agent stays unreachable, or no longer has a record of the operation
      * @throws AgentException if the agent rejects the request
      */
     T follow(Terminal terminal, Notice interruptNotice, Consumer<T> listener)

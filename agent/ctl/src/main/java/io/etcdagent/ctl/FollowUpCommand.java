@@ -22,7 +22,8 @@ final class FollowUpCommand {
             if (value == null) {
                 return option;
             }
-            // As a separate argument, such a value would be parsed as an option or an argument file.
+            // Attach a value that starts with - or @, because picocli would otherwise parse it as an option or an
+            // argument file.
             boolean attached = value.startsWith("-") || value.startsWith("@");
             return option + (attached ? "=" : " ") + ShellWords.quote(value);
         }

@@ -215,8 +215,8 @@ final class HealthCommands {
     }
 
     /**
-     * Omits the reason that describes a stop or a reboot lock, because the disruption is printed separately. The reason
-     * is kept if there is no other.
+     * Omits the reason that describes a stop or a reboot lock, because the disruption is printed separately. Keeps it
+     * if it is the only reason.
      */
     private static ClusterHealth omitMaintenanceReason(ClusterHealth cluster, @Nullable DisruptionView disruption) {
         if (disruption == null || !disruption.kind().needsExplicitStart()) {
@@ -433,9 +433,8 @@ final class HealthCommands {
     }
 
     /**
-     * Reproduces the output of {@code etcdctl cluster-health} from the v2 API, for existing scripts (etcd 3.3, {@code
-     * etcdctl/ctlv2/command/cluster_health.go}). Unlike in the original, {@code unavailable} in the last line means
-     * that quorum is lost, not that every member is unhealthy.
+     * Reproduces the output of {@code etcdctl cluster-health} (etcd 3.3, v2 API) for existing scripts. There is one
+     * difference: {@code unavailable} in the last line means that quorum is lost, not that every member is unhealthy.
      */
     private static List<String> formatClassic(HealthReport report) {
         if (report.members().isEmpty()) {

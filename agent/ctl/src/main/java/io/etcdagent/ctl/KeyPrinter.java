@@ -35,7 +35,9 @@ final class KeyPrinter {
 
     private static final int MAX_LEASE_KEYS_SHOWN = 3;
 
-    /** Applies separately to leases with and without keys. Some clients grant a lease for every write. */
+    /**
+     * The limit applies separately to leases with and without keys, because some clients grant a lease for every write.
+     */
     private static final int MAX_LEASES_SHOWN = 20;
 
     private static final int[] COLUMN_WIDTHS = {12, 12, 8, 16, 8};
@@ -124,7 +126,9 @@ final class KeyPrinter {
         return ExitCode.OK;
     }
 
-    /** Does not throw, so that {@link DbCommand} can still report corruption, which may be why a key is missing. */
+    /**
+     * Prints a failure instead of throwing, so that {@link DbCommand} can still report any corruption that caused it.
+     */
     private ExitCode reportFailure(Notice notice) {
         NoticeLayout.format(notice, Color.PLAIN).forEach(terminal::printError);
         return ExitCode.FAILED;

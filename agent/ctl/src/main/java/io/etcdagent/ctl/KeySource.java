@@ -11,10 +11,10 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * A stream of etcd data from an agent or a database file. Both use the line format of the API, so they are printed
- * alike.
+ * A stream of etcd data from an agent or a database file. Both use the line format of the API, so the same code prints
+ * them.
  *
- * @param warning printed to standard error, because the data may be redirected
+ * @param warning a warning to print to standard error, so that it is visible even if the output is redirected
  */
 record KeySource(InspectHeader header, Optional<String> warning, LineReader lines, Runnable onClose)
         implements AutoCloseable {

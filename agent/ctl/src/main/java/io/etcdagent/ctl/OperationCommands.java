@@ -167,8 +167,8 @@ final class OperationCommands {
         }
 
         /**
-         * Returns the disruption record if it belongs to a stop or a reboot lock of the local member. A failed
-         * acquisition does not count, because the agent is about to remove its record.
+         * Returns the disruption record if it belongs to a stop or a reboot lock of the local member. Ignores the
+         * record of a failed attempt to acquire the lock, because the agent is about to remove it.
          */
         private static Optional<DisruptionView> findLocalDisruption(EtcdAgentCtl ctl)
                 throws AgentException, CommandException {
@@ -238,7 +238,9 @@ final class OperationCommands {
             footer = "  etcd-agentctl reboot-lock release")
     static final class ReleaseCommand extends StartCommand {
 
-        /** Refuses after a stop, so that a script's cleanup cannot start a member that is down for maintenance. */
+        /**
+         * Refuses if the member was stopped with {@code stop}, so that a script's cleanup cannot end the maintenance.
+         */
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             Optional<DisruptionView> disruption = RebootLockCommand.findLocalDisruption(ctl);

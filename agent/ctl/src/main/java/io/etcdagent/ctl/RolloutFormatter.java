@@ -63,8 +63,8 @@ final class RolloutFormatter {
     }
 
     /**
-     * Formats the part of the screen that is redrawn while a rollout is watched. Once the rollout is idle, the summary
-     * is left to {@link #formatResult}.
+     * Formats the part of the screen that is redrawn while a rollout is watched. Omits the summary once the rollout is
+     * idle, because {@link #formatResult} prints it.
      */
     static List<String> formatFrame(RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(formatTitle(rollout)) : formatSummary(rollout));

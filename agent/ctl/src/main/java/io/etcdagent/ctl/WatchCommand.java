@@ -41,7 +41,7 @@ final class WatchCommand implements Subcommand {
     @Option(names = "--full", description = "Show the entire value, not just the first 80 bytes")
     private boolean full;
 
-    /** The first revision whose events may be incomplete, or 0 before the agent has responded. */
+    /** The revision from which to resume without missing events, or 0 before the agent has responded. */
     private long resumeRevision;
 
     @Override
@@ -91,8 +91,8 @@ final class WatchCommand implements Subcommand {
     }
 
     /**
-     * Resumes at the revision of the last event, because that revision may contain more events. This can repeat events,
-     * but never skips any.
+     * Suggests a command that resumes the watch. It starts at the revision of the last event, which may contain more
+     * events, so events can be repeated but are never skipped.
      */
     @Override
     public Optional<NextStep> nextStep(AgentException failure) {

@@ -18,7 +18,7 @@ public enum Color {
     private static final List<Color> VALUES = List.of(values());
 
     /**
-     * Marks the start of text in this style. The marker of {@link #PLAIN} marks the end. The markers are consecutive
+     * The character that starts text in this style. {@link #PLAIN}'s marker ends it. The markers are consecutive
      * Unicode noncharacters, in declaration order.
      */
     private final char marker;

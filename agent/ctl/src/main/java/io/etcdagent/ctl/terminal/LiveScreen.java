@@ -24,7 +24,7 @@ public final class LiveScreen implements AutoCloseable {
     private final Terminal terminal;
     private final Timer timer = new Timer("screen", true);
 
-    // The following fields and all terminal output are guarded by this.
+    // The following fields and all terminal output are guarded by this object's monitor.
     private Supplier<List<String>> frame = List::of;
     private @Nullable String notice;
     private int drawnLines;
