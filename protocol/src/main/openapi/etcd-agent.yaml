@@ -92,7 +92,7 @@ paths:
       operationId: livez
       x-role: observe
       summary: Liveness probe
-      description: Checks only that the agent responds, not etcd.
+      description: Checks only that the agent responds. Does not check etcd.
       responses:
         "200": { $ref: "#/components/responses/Ok" }
         default: { $ref: "#/components/responses/Problem" }
@@ -218,7 +218,7 @@ paths:
     post:
       operationId: unlock
       x-role: operate
-      summary: Remove the disruption record on behalf of its owner
+      summary: Remove the disruption record of an abandoned operation
       description: |
         The request must name the operation in the record. Without force, only the agent of the recorded member accepts
         the request, and only if no operation is running there and the member is healthy, because other agents cannot
@@ -443,7 +443,7 @@ paths:
         Sends the current state and then one line per change, in the same way as operation events. If the rollout is
         paused while a member is restarting, the stream continues until that member is done.
 
-        A state has the same `revision` on every agent.
+        The `revision` of a rollout state is the same on every agent.
       responses:
         "200":
           description: The stream.
@@ -1177,7 +1177,7 @@ components:
           items: { $ref: "#/components/schemas/FindingView" }
         ruledOut:
           type: array
-          description: Failures that appear in etcd's log but do not currently apply.
+          description: Possible causes that appear in etcd's log but were ruled out.
           items: { $ref: "#/components/schemas/RuledOutView" }
         logTail:
           type: array
@@ -1234,7 +1234,7 @@ components:
       enum: [recommended, not-recommended, operator-decision]
 
     RuledOutView:
-      description: A failure that appears in etcd's log but does not currently apply.
+      description: A possible cause that appears in etcd's log but was ruled out.
       type: object
       required: [id, line, reason]
       properties:
@@ -1456,7 +1456,7 @@ components:
         gates:
           type: array
           description: |
-            The gates that refused the operation, are being waited for, or were overridden. A dry run lists all gates.
+            The gates that failed or were overridden. A dry run lists all gates.
           items: { $ref: "#/components/schemas/GateView" }
 
     OperationsView:
@@ -1590,7 +1590,7 @@ components:
         endedAt: { type: string, format: date-time }
         gates:
           type: array
-          description: The gates that are being waited for or that refused the operation.
+          description: The failed gates that are delaying the operation or caused it to be refused.
           items: { $ref: "#/components/schemas/GateView" }
         log:
           type: array

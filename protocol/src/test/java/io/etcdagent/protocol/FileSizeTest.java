@@ -19,7 +19,7 @@ class FileSizeTest {
         "8589934592, 8.0 GiB",
         "9223372036854775807, 8388608.0 TiB"
     })
-    void format_usesLargestWholeUnit(long bytes, String expected) {
+    void format_usesLargestFittingUnit(long bytes, String expected) {
         assertEquals(expected, FileSize.format(bytes));
     }
 }

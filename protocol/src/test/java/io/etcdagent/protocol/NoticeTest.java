@@ -23,7 +23,7 @@ class NoticeTest {
     }
 
     @Test
-    void text_separatesPartsWithoutPeriod() {
+    void text_partWithoutPeriod_isFollowedBySemicolon() {
         Notice notice = Notice.of("Failed.").withDetail("Old data: /data/old").withNext("To retry", "retry");
 
         assertEquals("Failed. Old data: /data/old; To retry: retry", notice.text());

@@ -205,7 +205,7 @@ class AdaptScriptTest {
         assertTrue(read(POLKIT_RULE).contains("[\"etcd2.service\", "), read(POLKIT_RULE));
     }
 
-    /** A rule for a unit that does not exist would let etcd's user create it. */
+    /** A polkit rule for a missing unit could let etcd's user start a transient unit with that name. */
     @Test
     void adapt_missingUnit_removesGeneratedFiles() throws Exception {
         adapt();

@@ -136,7 +136,7 @@ class JournalctlTest {
     }
 
     @Test
-    void follow_permissionDenied_explainsAndLosesNoLines() throws Exception {
+    void follow_permissionDenied_reportsCauseAndKeepsCursor() throws Exception {
         appendEntries("one");
         follower.readNewLines();
         appendEntries("two");

@@ -12,8 +12,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * The test hosts' systemd does not support soft reboots, so this checks the unit's pattern against systemctl's output
- * format.
+ * Checks the grep pattern in the unit's {@code ExecStop=} against the output format of {@code systemctl list-jobs}. An
+ * end-to-end test is not possible, because systemd on the test hosts does not support soft reboots.
  */
 final class RebootLockUnitTest {
 

@@ -23,7 +23,7 @@ final class FailureGoldenIT {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node survivor = cluster.node(2);
             Node failedNode = cluster.node(3);
-            cluster.record("member-down");
+            cluster.beginTranscript("member-down");
 
             failedNode.agent().destroyEtcd();
             cluster.awaitVerdict(survivor, Verdict.DEGRADED);
@@ -55,7 +55,7 @@ final class FailureGoldenIT {
             Path data = node.agent().dataDirectory().resolve("member");
             Path unmountedPath = cluster.directory().resolve("unmounted");
             Commands.writeScript(node.agent().hookDirectory().resolve("unmount"), "mv " + data + " " + unmountedPath);
-            cluster.record("restart-failed");
+            cluster.beginTranscript("restart-failed");
             cluster.comment("The hook makes the data unavailable, so etcd must not be started.");
             cluster.run(node, "restart --hook unmount");
             cluster.run(cluster.node(2), "restart");
@@ -69,7 +69,7 @@ final class FailureGoldenIT {
         try (GoldenCluster cluster = new GoldenCluster(AgentsSetup.of(3), Map.of("ETCD_AGENT_VERIFY_TIMEOUT", "15"));
                 RawStubs leader = new RawStubs(cluster.node(1).agent().endpoint())) {
             Node node = cluster.node(3);
-            cluster.record("verification-timeout");
+            cluster.beginTranscript("verification-timeout");
             FaultPoints faultPoints = FaultPoints.of(node.agent());
             faultPoints.arm("etcd-start.after");
             CtlRun restart = cluster.start(node, "restart");
@@ -87,7 +87,7 @@ final class FailureGoldenIT {
     void recover_diskLost_matchesGoldenFile() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node failedNode = cluster.node(3);
-            cluster.record("recover");
+            cluster.beginTranscript("recover");
             failedNode.agent().destroyEtcd();
             FileTree.delete(failedNode.agent().dataDirectory().resolve("member"));
             cluster.awaitUnitDown(failedNode);
@@ -104,13 +104,14 @@ final class FailureGoldenIT {
     void quorumLostAndRebuilt_matchesGoldenFiles() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node survivor = cluster.node(1);
-            cluster.record("no-quorum");
+            cluster.beginTranscript("no-quorum");
             survivor.etcdctl().run("put", "/app/config", "v1");
             cluster.node(2).agent().destroyEtcd();
             cluster.node(3).agent().destroyEtcd();
             cluster.awaitQuorumLost(survivor);
             cluster.comment("Only etcd-1 is running.");
-            // These commands wait for timeouts. The agent serves up to three data reads at a time.
+            // These commands block until they time out, so run them concurrently. The agent serves at most three data
+            // reads at a time.
             cluster.runConcurrently(
                     survivor, "health", "health -o classic", "lock", "alarms list", "keys", "prefixes", "leases");
             cluster.runConcurrently(
@@ -129,7 +130,7 @@ final class FailureGoldenIT {
             cluster.verify();
 
             // Older versions of etcd cannot bump the revision.
-            cluster.recordNow(EtcdBinaries.minorVersion() < 5 ? "rebuild-without-bump" : "rebuild");
+            cluster.beginTranscriptImmediately(EtcdBinaries.minorVersion() < 5 ? "rebuild-without-bump" : "rebuild");
             cluster.comment("The hosts of etcd-2 and etcd-3 are permanently lost.");
             cluster.run(survivor, "rebuild --dry-run");
             cluster.run(survivor, "rebuild --override members-lost --reason 'data center lost' --settle 0s", "prod");

@@ -87,19 +87,19 @@ final class GoldenCluster implements AutoCloseable {
         return nodes.get(number - 1);
     }
 
-    /** Returns a directory for the files of the test, which transcripts show as {@code /tmp}. */
+    /** Returns the test's temporary directory, which appears as {@code /tmp} in transcripts. */
     Path directory() {
         return directory;
     }
 
     /** Starts a new transcript once the cluster is idle and node 1 is the leader. */
-    void record(String name) {
+    void beginTranscript(String name) {
         awaitIdle();
-        recordNow(name);
+        beginTranscriptImmediately(name);
     }
 
     /** Starts a new transcript without waiting for the cluster to become idle. */
-    void recordNow(String name) {
+    void beginTranscriptImmediately(String name) {
         transcript = new Transcript(name);
     }
 
@@ -119,7 +119,10 @@ final class GoldenCluster implements AutoCloseable {
                 () -> node.agent().client().health().node().unit().mainPid() == 0);
     }
 
-    /** Waits until the node's member has lost its leader and the member list is stale. Both change the output. */
+    /**
+     * Waits until the node's member has lost its leader and the member list is stale, because the output depends on
+     * both.
+     */
     void awaitQuorumLost(Node node) {
         Await.until(
                 "the member list is stale",

@@ -14,7 +14,7 @@ final class MembershipGoldenIT {
             Node leader = cluster.node(1);
             Node survivor = cluster.node(2);
             Node failedNode = cluster.node(3);
-            cluster.record("membership");
+            cluster.beginTranscript("membership");
 
             cluster.run(survivor, "update-peer-url -y");
             survivor.agent().changePeerPort(2381);

@@ -125,7 +125,10 @@ final class OperationCommandsTest extends CtlFixture {
         assertEquals(3, assertErrContains(FAILED_GATE.evidence(), result));
     }
 
-    /** The agent is about to remove the record of a failed acquisition. */
+    /**
+     * The record of a failed attempt to acquire the lock is about to be removed, so it must not count as holding the
+     * lock.
+     */
     @Test
     void rebootLockAcquire_recordOfFailedAcquisition_isNotTreatedAsHeld() throws IOException {
         FakeAgent agent = startAgent(REBOOT_LOCK_HELD, rebootLockOperation(FAILED), REFUSAL);

@@ -111,7 +111,7 @@ Next:
         startAgent((request, connection) -> {
             FakeAgent.sendStreamHeaders(connection);
             connection.sendChunk(Messages.toJson(HEADER) + "\n");
-            // The response is infinite, so only the reader can end the command.
+            // The response never ends, so the command exits only when the reader closes the pipe.
             while (true) {
                 connection.sendChunk((Messages.toJson(KEY) + "\n").repeat(1_000));
             }

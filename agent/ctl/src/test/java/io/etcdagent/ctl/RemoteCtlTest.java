@@ -39,9 +39,11 @@ final class RemoteCtlTest extends CtlFixture {
 
     @Test
     void host_connectsWithMutualTls() throws Exception {
-        try (FakeTlsAgent agent = new FakeTlsAgent(server, ca.ca(), FakeAgent.json(ResponseFixtures.healthyReport()))) {
-            CtlResult result = ctl(healthCommand("127.0.0.1:" + agent.port(), client.cert(), client.key(), ca.ca())
-                    .split(" ", -1));
+        try (FakeTlsAgent agent =
+                new FakeTlsAgent(server, ca.certificateFile(), FakeAgent.json(ResponseFixtures.healthyReport()))) {
+            CtlResult result =
+                    ctl(healthCommand("127.0.0.1:" + agent.port(), client.cert(), client.key(), ca.certificateFile())
+                            .split(" ", -1));
             assertEquals(0, result.exitCode(), result.err());
             assertEquals(List.of("TLSv1.3 CN=me"), agent.clients());
         }
@@ -52,17 +54,21 @@ final class RemoteCtlTest extends CtlFixture {
         assertUsageError("use --host, --cert, --key and --cacert together", "health --host db1");
         assertUsageError("use --host, --cert, --key and --cacert together", "health --cert " + client.cert());
         assertUsageError(
-                "without --socket", healthCommand("db1", client.cert(), client.key(), ca.ca()) + " --socket a.sock");
+                "without --socket",
+                healthCommand("db1", client.cert(), client.key(), ca.certificateFile()) + " --socket a.sock");
         assertUsageError(
-                "must be between 1 and 65535", healthCommand("db1:99999", client.cert(), client.key(), ca.ca()));
-        assertUsageError("none.pem: no such file", healthCommand("db1", Path.of("none.pem"), client.key(), ca.ca()));
+                "must be between 1 and 65535",
+                healthCommand("db1:99999", client.cert(), client.key(), ca.certificateFile()));
+        assertUsageError(
+                "none.pem: no such file",
+                healthCommand("db1", Path.of("none.pem"), client.key(), ca.certificateFile()));
     }
 
     @Test
     void host_worldReadableKey_isRejected() throws Exception {
         Path key = Files.copy(client.key(), directory.resolve("world-readable.pem"));
         Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-r--r--"));
-        assertUsageError(": chmod o= " + key, healthCommand("db1", client.cert(), key, ca.ca()));
+        assertUsageError(": chmod o= " + key, healthCommand("db1", client.cert(), key, ca.certificateFile()));
     }
 
     @Test

@@ -25,7 +25,7 @@ import java.time.Instant;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Responses for a {@link FakeAgent}, for states that a real agent cannot be put into reliably. */
+/** Canned {@link FakeAgent} responses for states that are hard to reproduce with a real agent. */
 final class ResponseFixtures {
 
     static final Instant NOW = Instant.parse("2026-11-23T03:01:05Z");
@@ -65,7 +65,10 @@ final class ResponseFixtures {
         return new HealthReport(HEALTHY_CLUSTER, List.of(), HEALTHY_NODE, null, null);
     }
 
-    /** Returns operation {@code op-7}. Once it has finished, the message is also the summary of its notice. */
+    /**
+     * Returns an operation with the ID {@code op-7}. If it has finished, it has a notice with the message as its
+     * summary.
+     */
     static OperationView operation(
             OperationKind kind, OperationState state, Phase phase, String message, GateView... gates) {
         Notice notice = state == OperationState.RUNNING ? null : Notice.of(message);

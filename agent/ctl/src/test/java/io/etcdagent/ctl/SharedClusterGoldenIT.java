@@ -39,7 +39,7 @@ final class SharedClusterGoldenIT {
 
     @Test
     void inspect_healthyCluster_matchesGoldenFile() throws Exception {
-        cluster.record("healthy-cluster");
+        cluster.beginTranscript("healthy-cluster");
         cluster.run(follower, "health");
         cluster.run(follower, "health -o classic");
         cluster.run(follower, "members");
@@ -64,7 +64,7 @@ final class SharedClusterGoldenIT {
 
     @Test
     void restart_matchesGoldenFile() throws Exception {
-        cluster.record("restart");
+        cluster.beginTranscript("restart");
         cluster.run(follower, "restart --dry-run");
         cluster.run(leader, "restart --settle 0s --reason 'new certificates'");
         cluster.awaitIdle();
@@ -86,7 +86,7 @@ final class SharedClusterGoldenIT {
 
     @Test
     void restart_lockHeld_matchesGoldenFile() throws Exception {
-        cluster.record("lock-held");
+        cluster.beginTranscript("lock-held");
         FaultPoints faultPoints = FaultPoints.of(follower.agent());
         faultPoints.arm("check.before");
         CtlRun holder = cluster.start(follower, "restart --reason 'new certificates'");
@@ -116,7 +116,7 @@ final class SharedClusterGoldenIT {
 
     @Test
     void stopAndStart_matchesGoldenFile() throws Exception {
-        cluster.record("maintenance");
+        cluster.beginTranscript("maintenance");
         cluster.run(follower, "stop --dry-run");
         cluster.run(follower, "stop --reason 'more memory'");
         String operationId = latestOperationId(follower);
@@ -142,7 +142,7 @@ final class SharedClusterGoldenIT {
 
     @Test
     void rebootLock_matchesGoldenFile() throws Exception {
-        cluster.record("reboot-lock");
+        cluster.beginTranscript("reboot-lock");
         cluster.run(follower, "reboot-lock acquire --reason 'new kernel'");
         awaitDisruption();
         cluster.run(follower, "reboot-lock acquire");
@@ -159,7 +159,7 @@ final class SharedClusterGoldenIT {
 
     @Test
     void rollout_matchesGoldenFile() throws Exception {
-        cluster.record("rollout");
+        cluster.beginTranscript("rollout");
         cluster.run(follower, "rollout");
         cluster.run(follower, "rollout history");
 

@@ -23,7 +23,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Transcripts that need an empty history or special settings, but only one member, which starts quickly. */
+/** Transcripts that need a fresh cluster or special settings. Each test uses a single member, which starts quickly. */
 final class SingleMemberGoldenIT {
 
     @Test
@@ -31,7 +31,7 @@ final class SingleMemberGoldenIT {
         try (GoldenCluster cluster = new GoldenCluster(1)) {
             Node node = cluster.node(1);
             Etcdctl etcdctl = node.etcdctl();
-            cluster.record("data");
+            cluster.beginTranscript("data");
             etcdctl.run("put", "/app/config", "v1");
             long firstRevision = etcdctl.revision();
             etcdctl.run("put", "/app/config", "line 1\nline 2");
@@ -93,7 +93,7 @@ final class SingleMemberGoldenIT {
     void operationsAndBackups_matchGoldenFile() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(1)) {
             Node node = cluster.node(1);
-            cluster.record("single-member");
+            cluster.beginTranscript("single-member");
             cluster.run(node, "operations");
             cluster.run(node, "restart");
             cluster.run(node, "restart --allow-outage --settle 0s --reason 'new certificates'");
@@ -129,7 +129,7 @@ final class SingleMemberGoldenIT {
         AgentsSetup setup = AgentsSetup.of(1).withEtcdSettings(Map.of("ETCD_QUOTA_BACKEND_BYTES", "1048576"));
         try (GoldenCluster cluster = new GoldenCluster(setup, Map.of("ETCD_AGENT_WARN_QUOTA_USAGE", "off"))) {
             Node node = cluster.node(1);
-            cluster.record("alarms");
+            cluster.beginTranscript("alarms");
             Await.until("etcd raises the NOSPACE alarm", TIMEOUT, () -> {
                 if (!node.etcdctl().run("alarm", "list").isBlank()) {
                     return true;
@@ -147,7 +147,7 @@ final class SingleMemberGoldenIT {
         }
     }
 
-    /** Covers remote access, and the problem types that only other clients can cause. */
+    /** Covers remote access, and the problem types that {@code etcd-agentctl} itself cannot trigger. */
     @Test
     void apiErrors_matchGoldenFile(@TempDir Path directory) throws Exception {
         TestCertificates ca = TestCertificates.create(directory);
@@ -164,7 +164,7 @@ final class SingleMemberGoldenIT {
             String localTarget = "--unix-socket " + node.agent().socket() + " http://agent";
             String postJson = localTarget + "/v1/operations -H 'Content-Type: application/json' ";
             Path largeBody = Files.writeString(directory.resolve("large.json"), " ".repeat(1 << 20));
-            cluster.record("api-errors");
+            cluster.beginTranscript("api-errors");
             cluster.comment("A remote client with the role observe.");
             cluster.run(node, "alarms --host " + address + " " + tlsOptions);
             cluster.run(node, "restart --host " + address + " " + tlsOptions);

@@ -58,7 +58,7 @@ class SnapshotTest extends CtlFixture {
     }
 
     @Test
-    void snapshot_complete_isSavedOwnerOnlyAndReplacedOnlyWithForce() throws Exception {
+    void snapshot_savesPrivateFileAndOverwritesOnlyWithForce() throws Exception {
         byte[] bytes = snapshot();
         startAgent(download(bytes, bytes.length));
         Path file = directory.resolve("etcd.db");

@@ -59,7 +59,7 @@ class AgentClientTest {
     private final List<FakeAgent> agents = new ArrayList<>();
 
     @AfterEach
-    void stop() throws IOException {
+    void stopAgents() throws IOException {
         for (FakeAgent agent : agents) {
             agent.close();
         }
@@ -69,7 +69,7 @@ class AgentClientTest {
         return directory.resolve("agent.sock");
     }
 
-    private FakeAgent agent(Script... scripts) throws IOException {
+    private FakeAgent startAgent(Script... scripts) throws IOException {
         FakeAgent agent = new FakeAgent(socket(), scripts);
         agents.add(agent);
         return agent;
@@ -113,7 +113,7 @@ class AgentClientTest {
 
     @Test
     void startOperation_sendsIdempotencyKey() throws Exception {
-        FakeAgent agent = agent(FakeAgent.json(202, operation(Phase.QUEUE)));
+        FakeAgent agent = startAgent(FakeAgent.json(202, operation(Phase.QUEUE)));
 
         OperationRequest request = OperationRequest.of(OperationKind.RESTART)
                 .withReason("kernel")
@@ -133,7 +133,7 @@ class AgentClientTest {
     /** An unavailable node returns its health report with this status. */
     @Test
     void call_status503WithJsonBody_returnsBody() throws Exception {
-        agent(FakeAgent.json(503, ALARMS));
+        startAgent(FakeAgent.json(503, ALARMS));
         assertEquals(ALARMS, client(LONG_TIMEOUT).alarms());
     }
 
@@ -141,7 +141,7 @@ class AgentClientTest {
     void call_problem_exposesKindGatesAndConflict() throws Exception {
         GateView gate = new GateView(GateId.OTHERS_HEALTHY, true, false, "etcd-2 is down", "start it", false);
         ConflictView conflict = new ConflictView("op-0", "restart", "running", "/v1/operations/op-0");
-        agent(
+        startAgent(
                 FakeAgent.problem(
                         409,
                         new Problem("/problems/conflict", "Refused", 409, "because", List.of(gate), conflict, null)),
@@ -162,7 +162,7 @@ class AgentClientTest {
 
     @Test
     void call_slowResponse_timesOut() throws Exception {
-        agent((request, connection) -> {
+        startAgent((request, connection) -> {
             connection.send(JSON_HEADERS + "Content-Length: 100000\r\n\r\n{");
             while (true) {
                 connection.send(" ");
@@ -185,7 +185,7 @@ class AgentClientTest {
                 "HTTP/2 200 OK\r\n\r\n"
             })
     void call_nonAgentResponse_throwsProtocolException(String garbage) throws Exception {
-        agent(FakeAgent.raw(garbage));
+        startAgent(FakeAgent.raw(garbage));
         AgentProtocolException error = assertThrows(
                 AgentProtocolException.class, () -> client(LONG_TIMEOUT).alarms());
         assertTrue(String.valueOf(error.getMessage()).contains(socket().toString()), error::getMessage);
@@ -193,7 +193,7 @@ class AgentClientTest {
 
     @Test
     void call_oversizedHeaderBodyOrLine_throwsProtocolException() throws Exception {
-        agent(
+        startAgent(
                 infiniteResponse("HTTP/1.1 200 OK\r\nX: "),
                 infiniteResponse(JSON_HEADERS + "\r\n"),
                 infiniteResponse("HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n"));
@@ -224,7 +224,7 @@ class AgentClientTest {
                 JSON_HEADERS + "Transfer-Encoding: chunked\r\n\r\n2\r\n{\"\r\n"
             })
     void call_truncatedResponse_reportsConnectionLost(String prefix) throws Exception {
-        agent(FakeAgent.raw(prefix));
+        startAgent(FakeAgent.raw(prefix));
         assertEquals(
                 Reason.CONNECTION_LOST,
                 assertThrows(
@@ -236,7 +236,7 @@ class AgentClientTest {
     @Test
     void follow_deliversEventsIncrementally() throws Exception {
         CountDownLatch firstReceived = new CountDownLatch(1);
-        FakeAgent agent = agent((request, connection) -> {
+        FakeAgent agent = startAgent((request, connection) -> {
             FakeAgent.sendStreamHeaders(connection);
             connection.sendChunk(line(event(8, Phase.QUEUE)));
             firstReceived.await();
@@ -259,7 +259,7 @@ class AgentClientTest {
     @Test
     void follow_slowReader_losesNoEvents() throws Exception {
         CompletableFuture<Boolean> clientDisconnected = new CompletableFuture<>();
-        agent((request, connection) -> {
+        startAgent((request, connection) -> {
             FakeAgent.sendStreamHeaders(connection);
             connection.sendChunk(line(event(1, Phase.QUEUE)));
             connection.sendChunk(line(event(2, Phase.CHECK)));
@@ -283,7 +283,7 @@ class AgentClientTest {
     @Test
     @Tag("long")
     void follow_heartbeats_preventIdleTimeout() throws Exception {
-        agent((request, connection) -> {
+        startAgent((request, connection) -> {
             FakeAgent.sendStreamHeaders(connection);
             long durationNanos = MEDIUM_TIMEOUT.plusSeconds(1).toNanos();
             for (long startNanos = System.nanoTime(); System.nanoTime() - startNanos < durationNanos; ) {
@@ -300,7 +300,7 @@ class AgentClientTest {
 
     @Test
     void follow_malformedEvent_throwsProtocolException() throws Exception {
-        agent(FakeAgent.lines(new LockView(null, List.of(), null)));
+        startAgent(FakeAgent.lines(new LockView(null, List.of(), null)));
         try (EventStream<OperationEvent> events = client(LONG_TIMEOUT).followOperation("op-1", LONG_TIMEOUT)) {
             AgentProtocolException error = assertThrows(AgentProtocolException.class, events::next);
             assertTrue(String.valueOf(error.getMessage()).contains("\"time\" is missing"), error::getMessage);
@@ -310,7 +310,7 @@ class AgentClientTest {
     /** Buffered events are discarded, and no read error is reported. */
     @Test
     void follow_afterClose_returnsEmpty() throws Exception {
-        agent((request, connection) -> {
+        startAgent((request, connection) -> {
             FakeAgent.sendStreamHeaders(connection);
             connection.sendChunk(line(event(1, Phase.QUEUE)) + line(event(2, Phase.CHECK)));
             connection.awaitClose();

@@ -44,11 +44,11 @@ public final class TestCa {
         return new TestCa(directory, root);
     }
 
-    public Path ca() {
+    public Path certificateFile() {
         return root.cert();
     }
 
-    /** Issues a certificate for servers and clients that is valid for ten days. */
+    /** Issues a server and client certificate that is valid for ten days. */
     public IssuedCertificate issue(String name, String subjectAltName) {
         return issue(name, subjectAltName, "EC", KeyFormat.PKCS8);
     }

@@ -52,7 +52,7 @@ final class TlsTransportTest {
     private IssuedCertificate client;
 
     @BeforeAll
-    void issue() throws IOException {
+    void issueCertificates() throws IOException {
         authority = TestCa.create(directory.resolve("pki"));
         otherAuthority = TestCa.create(directory.resolve("other"));
         server = authority.issue("server", LOCALHOST_SANS);
@@ -60,7 +60,7 @@ final class TlsTransportTest {
     }
 
     private FakeTlsAgent agent(IssuedCertificate identity) throws Exception {
-        return new FakeTlsAgent(identity, authority.ca(), FakeAgent.json(RESPONSE));
+        return new FakeTlsAgent(identity, authority.certificateFile(), FakeAgent.json(RESPONSE));
     }
 
     private static AgentClient client(int port, IssuedCertificate identity, Path ca, Duration timeout)
@@ -87,7 +87,8 @@ final class TlsTransportTest {
         try (FakeTlsAgent agent = agent(server)) {
             assertEquals(
                     RESPONSE,
-                    client(agent.port(), identity, authority.ca(), LONG_TIMEOUT).alarms());
+                    client(agent.port(), identity, authority.certificateFile(), LONG_TIMEOUT)
+                            .alarms());
             assertEquals(List.of("TLSv1.3 CN=client-" + algorithm + "-" + format), agent.clients());
         }
     }
@@ -96,7 +97,7 @@ final class TlsTransportTest {
     void connect_invalidServerCertificate_sendsNoRequest() throws Exception {
         try (FakeTlsAgent agent = agent(server)) {
             AgentUnreachableException untrusted =
-                    assertUnreachable(client(agent.port(), client, otherAuthority.ca(), LONG_TIMEOUT));
+                    assertUnreachable(client(agent.port(), client, otherAuthority.certificateFile(), LONG_TIMEOUT));
             assertEquals(Reason.SERVER_CERTIFICATE_UNTRUSTED, untrusted.reason(), untrusted.getMessage());
             assertTrue(
                     untrusted.notice().text().contains("--cacert"),
@@ -108,7 +109,7 @@ final class TlsTransportTest {
                 authority.issueExpired("old", LOCALHOST_SANS))) {
             try (FakeTlsAgent agent = agent(invalid)) {
                 AgentUnreachableException failure =
-                        assertUnreachable(client(agent.port(), client, authority.ca(), LONG_TIMEOUT));
+                        assertUnreachable(client(agent.port(), client, authority.certificateFile(), LONG_TIMEOUT));
                 assertEquals(Reason.SERVER_CERTIFICATE_UNTRUSTED, failure.reason(), failure.getMessage());
                 assertEquals(List.of(), agent.requests());
             }
@@ -122,7 +123,7 @@ final class TlsTransportTest {
                     otherAuthority.issue("untrusted", "DNS:controller"),
                     authority.issueExpired("old-client", "DNS:controller"))) {
                 AgentUnreachableException failure =
-                        assertUnreachable(client(agent.port(), identity, authority.ca(), LONG_TIMEOUT));
+                        assertUnreachable(client(agent.port(), identity, authority.certificateFile(), LONG_TIMEOUT));
                 assertEquals(Reason.CLIENT_CERTIFICATE_REJECTED, failure.reason(), failure.getMessage());
                 assertTrue(
                         failure.notice().text().contains("ETCD_AGENT_LISTEN_CACERT"),
@@ -142,7 +143,7 @@ final class TlsTransportTest {
                     channel.socket().getOutputStream().write(0);
                 }
             });
-            SSLContext context = TlsTransport.createContext(client.cert(), client.key(), authority.ca());
+            SSLContext context = TlsTransport.createContext(client.cert(), client.key(), authority.certificateFile());
             SSLSocket tls = (SSLSocket) context.getSocketFactory()
                     .createSocket(channel.socket(), "localhost", listener.getLocalPort(), false);
 
@@ -158,15 +159,15 @@ final class TlsTransportTest {
             Thread serverThread = new Thread(() -> respondWithoutTls(plainServer));
             serverThread.setDaemon(true);
             serverThread.start();
-            AgentUnreachableException noTls =
-                    assertUnreachable(client(plainServer.getLocalPort(), client, authority.ca(), LONG_TIMEOUT));
+            AgentUnreachableException noTls = assertUnreachable(
+                    client(plainServer.getLocalPort(), client, authority.certificateFile(), LONG_TIMEOUT));
             assertEquals(Reason.TLS_HANDSHAKE_FAILED, noTls.reason(), noTls.getMessage());
         }
         // Binding the port without listening keeps other processes from using it.
         try (Socket boundSocket = new Socket()) {
             boundSocket.bind(new InetSocketAddress(HOST, 0));
-            AgentUnreachableException notListening =
-                    assertUnreachable(client(boundSocket.getLocalPort(), client, authority.ca(), LONG_TIMEOUT));
+            AgentUnreachableException notListening = assertUnreachable(
+                    client(boundSocket.getLocalPort(), client, authority.certificateFile(), LONG_TIMEOUT));
             assertEquals(Reason.NOT_LISTENING, notListening.reason(), notListening.getMessage());
         }
     }
@@ -187,7 +188,8 @@ final class TlsTransportTest {
             Thread serverThread = new Thread(() -> sendSlowly(slowServer));
             serverThread.setDaemon(true);
             serverThread.start();
-            AgentClient agentClient = client(slowServer.getLocalPort(), client, authority.ca(), SHORT_TIMEOUT);
+            AgentClient agentClient =
+                    client(slowServer.getLocalPort(), client, authority.certificateFile(), SHORT_TIMEOUT);
             AgentUnreachableException failure =
                     assertTimeoutPreemptively(LONG_TIMEOUT, () -> assertUnreachable(agentClient));
             assertEquals(Reason.TIMED_OUT, failure.reason(), failure.getMessage());
@@ -209,9 +211,10 @@ final class TlsTransportTest {
 
     @Test
     void constructor_invalidFiles_namesFile() throws Exception {
-        assertFileError(client.cert(), server.key(), authority.ca(), "does not match the certificate");
-        assertFileError(directory.resolve("none.pem"), client.key(), authority.ca(), "none.pem: no such file");
-        assertFileError(client.cert(), client.cert(), authority.ca(), "no PEM private key");
+        assertFileError(client.cert(), server.key(), authority.certificateFile(), "does not match the certificate");
+        assertFileError(
+                directory.resolve("none.pem"), client.key(), authority.certificateFile(), "none.pem: no such file");
+        assertFileError(client.cert(), client.cert(), authority.certificateFile(), "no PEM private key");
         assertFileError(client.cert(), client.key(), client.key(), "-key.pem: ");
     }
 

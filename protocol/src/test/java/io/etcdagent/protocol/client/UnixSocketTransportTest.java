@@ -54,7 +54,7 @@ class UnixSocketTransportTest {
     }
 
     @AfterEach
-    void stop() throws IOException {
+    void closeServer() throws IOException {
         server.close();
     }
 
@@ -140,12 +140,12 @@ class UnixSocketTransportTest {
     @Test
     void closeOrInterrupt_unblocksReadAndWrite() throws Exception {
         for (boolean close : new boolean[] {true, false}) {
-            for (boolean reads : new boolean[] {true, false}) {
+            for (boolean isRead : new boolean[] {true, false}) {
                 try (Connection connection = open(LONG_TIMEOUT);
                         SocketChannel accepted = server.accept()) {
                     BackgroundCall<Boolean> call = new BackgroundCall<>(() -> {
                         assertThrows(IOException.class, () -> {
-                            if (reads) {
+                            if (isRead) {
                                 read(connection);
                             } else {
                                 connection.out().write(LARGE_PAYLOAD);
@@ -153,7 +153,7 @@ class UnixSocketTransportTest {
                         });
                         return Thread.currentThread().isInterrupted();
                     });
-                    call.awaitBlockedIn(reads ? "read" : "write");
+                    call.awaitBlockedIn(isRead ? "read" : "write");
                     Runnable cancel = close ? connection::close : call.thread::interrupt;
                     cancel.run();
                     assertEquals(!close, call.get());

@@ -8,7 +8,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
-/** Serializes and parses a message on several threads at once, as the first use of {@link Messages}. */
+/** Serializes and parses a message on several threads at once, to test the initialization of {@link Messages}. */
 public final class ConcurrentFirstUse implements Callable<String> {
 
     private static final int THREADS = 8;

@@ -107,7 +107,7 @@ class MessagesTest {
     }
 
     @Test
-    void read_truncatedInput_throwsOnlyMalformedMessage() {
+    void read_truncatedInput_throwsMalformedMessageException() {
         MemberHealth member = new MemberHealth(
                 "1", "etcd-1", "https://a:2379", MemberVerdict.HEALTHY, true, false, 7, 7, 20480, 0, "3.4.23", null);
         byte[] json = Messages.toBytes(new MembersView("cdf8", List.of(member, member), false, 12));
@@ -121,7 +121,7 @@ class MessagesTest {
     }
 
     @Test
-    void read_corruptedInput_throwsOnlyMalformedMessage() {
+    void read_corruptedInput_throwsNoUncheckedException() {
         byte[] json = Messages.toBytes(new UnitView(
                 "etcd.service", "systemd", "active", "running", "0f3a", "2026-11-23T03:00:00Z", 4711, "success"));
         Random random = new Random(42);

@@ -10,7 +10,7 @@ class TextTest {
 
     @ParameterizedTest
     @CsvSource({"-5,0.0s", "449,0.4s", "59999,59.9s", "60000,1m00s", "185000,3m05s", "7620000,2h07m"})
-    void duration_usesCompactFormat(long millis, String expected) {
+    void formatDuration_usesCompactFormat(long millis, String expected) {
         assertEquals(expected, Text.formatDuration(Duration.ofMillis(millis)));
     }
 }

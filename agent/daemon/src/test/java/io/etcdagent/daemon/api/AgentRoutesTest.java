@@ -43,13 +43,13 @@ class AgentRoutesTest {
     private FakeAgentApi api;
 
     @BeforeEach
-    void open() throws Exception {
+    void setUp() throws Exception {
         server = UnixListenerFixture.withDefaults();
         api = server.api;
     }
 
     @AfterEach
-    void close() throws Exception {
+    void tearDown() throws Exception {
         server.close();
     }
 
@@ -100,9 +100,9 @@ class AgentRoutesTest {
     @Test
     void startOperation_passesRequestAndCaller() throws Exception {
         String body = "{\"kind\":\"restart\",\"reason\":\"kernel\",\"settleSeconds\":5}";
-        String[] header = {"-H", JSON, "-H", "Idempotency-Key: k-1", "-H", "Expect: 100-continue"};
+        String[] headers = {"-H", JSON, "-H", "Idempotency-Key: k-1", "-H", "Expect: 100-continue"};
         Curl.Result response =
-                server.curl(append(header, "--expect100-timeout", "15", "-d", body, HOST + "/v1/operations"));
+                server.curl(append(headers, "--expect100-timeout", "15", "-d", body, HOST + "/v1/operations"));
 
         assertEquals(202, response.status());
         assertEquals("/v1/operations/5f3a", response.header("location"));

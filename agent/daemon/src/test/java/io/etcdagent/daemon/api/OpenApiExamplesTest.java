@@ -30,7 +30,7 @@ class OpenApiExamplesTest {
     private Thread publisherThread;
 
     @BeforeEach
-    void open() throws Exception {
+    void setUp() throws Exception {
         server = UnixListenerFixture.withDefaults();
         server.api.onQuery = OpenApiExamplesTest::writeData;
         publisherThread = new Thread(this::publishEvents, "event-publisher");
@@ -39,7 +39,7 @@ class OpenApiExamplesTest {
     }
 
     @AfterEach
-    void close() throws Exception {
+    void tearDown() throws Exception {
         publisherThread.interrupt();
         publisherThread.join();
         server.close();
@@ -95,7 +95,7 @@ class OpenApiExamplesTest {
         for (String route : spec.operations().keySet()) {
             for (OpenApiSpec.Example example : spec.examples(route)) {
                 Curl.Result response = send(example);
-                assertTrue(spec.isSuccess(route, response), () -> example + " returned " + response);
+                assertTrue(spec.hasDocumentedStatus(route, response), () -> example + " returned " + response);
                 spec.assertMatches(route, response);
                 sent++;
             }

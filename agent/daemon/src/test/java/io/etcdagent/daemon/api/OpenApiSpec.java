@@ -62,9 +62,12 @@ public final class OpenApiSpec {
         String path = route.split(" ", 2)[1];
         Node operation = operation(route);
         List<Node> parameters = new ArrayList<>();
-        for (Node holder : List.of(document.get("paths").get(path), operation)) {
-            if (holder.has("parameters")) {
-                holder.get("parameters").items().forEach(parameter -> parameters.add(parameter.resolve(document)));
+        for (Node pathOrOperation : List.of(document.get("paths").get(path), operation)) {
+            if (pathOrOperation.has("parameters")) {
+                pathOrOperation
+                        .get("parameters")
+                        .items()
+                        .forEach(parameter -> parameters.add(parameter.resolve(document)));
             }
         }
         String target = path;
@@ -167,7 +170,7 @@ public final class OpenApiSpec {
     }
 
     /** Returns whether the status is listed explicitly for the route, rather than covered by the default error. */
-    boolean isSuccess(String route, Curl.Result response) {
+    boolean hasDocumentedStatus(String route, Curl.Result response) {
         return operation(route).get("responses").has(Integer.toString(response.status()));
     }
 

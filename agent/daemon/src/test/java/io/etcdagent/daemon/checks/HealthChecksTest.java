@@ -56,7 +56,8 @@ class HealthChecksTest {
         return Stream.of(
                 checkCase(Check.DISK_FREE, node().disk(10_000 * MIB, 900 * MIB), WARNING, "(9%, threshold 10%)"),
                 checkCase(Check.DISK_FREE, node().disk(10_000 * MIB, 1000 * MIB), OK, "(10%, "),
-                // Less than two WAL segments are free, although the percentage is higher than on the other disk.
+                // The disk with less than two WAL segments free is reported, although the other disk has a lower
+                // percentage.
                 checkCase(
                         Check.DISK_FREE,
                         node().disk(200 * MIB, 127 * MIB).disk(10_000 * MIB, 900 * MIB),
@@ -242,7 +243,8 @@ class HealthChecksTest {
         assertEquals(1, diskFull.size(), diskFull::toString);
         assertTrue(diskFull.get(0).contains("127.0 MiB of 200.0 MiB"), diskFull::toString);
         assertTrue(diskFull.get(0).endsWith("member/"), diskFull::toString);
-        assertEquals(1, HealthChecks.imminentFailures(filesExhausted).size(), "etcd is about to refuse new clients");
+        assertEquals(
+                1, HealthChecks.imminentFailures(filesExhausted).size(), "running out of file descriptors is critical");
         assertEquals(List.of(), HealthChecks.imminentFailures(diskLow));
     }
 

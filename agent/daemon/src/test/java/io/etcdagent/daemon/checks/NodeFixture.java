@@ -75,14 +75,14 @@ final class NodeFixture {
 
     /** Adds a certificate chain, given the remaining validity of each certificate. */
     NodeFixture certificate(String name, Duration... validities) {
-        return file(name, false, validities);
+        return addCertificateFile(name, false, validities);
     }
 
     NodeFixture caBundle(String name, Duration... validities) {
-        return file(name, true, validities);
+        return addCertificateFile(name, true, validities);
     }
 
-    private NodeFixture file(String name, boolean isCa, Duration... validities) {
+    private NodeFixture addCertificateFile(String name, boolean isCa, Duration... validities) {
         List<CertificateInfo> infos = new ArrayList<>();
         for (Duration validity : validities) {
             infos.add(new CertificateInfo(
@@ -167,11 +167,15 @@ final class NodeFixture {
 
     List<CheckView> checks(Map<Check, Double> thresholds) {
         return new HealthChecks(
-                        thresholds, cluster.cluster(), measured ? Optional.of(node()) : Optional.empty(), age, NOW)
+                        thresholds,
+                        cluster.cluster(),
+                        measured ? Optional.of(measurements()) : Optional.empty(),
+                        age,
+                        NOW)
                 .views();
     }
 
-    private NodeMeasurements node() {
+    private NodeMeasurements measurements() {
         Duration hour = Duration.ofHours(1);
         metrics.clear();
         if (!singleScrape) {

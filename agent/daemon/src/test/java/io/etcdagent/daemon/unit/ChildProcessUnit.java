@@ -17,8 +17,8 @@ import org.slf4j.LoggerFactory;
  * Runs etcd as a child process, for tests and the quickstart. etcd outlives the agent, and a restarted agent finds it
  * again. Unsuitable under systemd, which kills the whole control group when the agent's service stops.
  *
- * <p>If the agent dies while starting etcd, its successor may start a second process. That one blocks on the database
- * file lock without changing anything, and a stop terminates both.
+ * <p>If the agent dies while starting etcd, the restarted agent may start a second etcd process. The second process
+ * blocks on the database file lock without changing anything, and {@link #stop} terminates both.
  */
 public final class ChildProcessUnit implements EtcdUnit {
 
@@ -65,7 +65,10 @@ public final class ChildProcessUnit implements EtcdUnit {
         }
     }
 
-    /** Finds an etcd started by a previous agent. Of several, the oldest holds the database file lock. */
+    /**
+     * Finds an etcd started by a previous agent. If there are several, returns the oldest, which holds the database
+     * file lock.
+     */
     private Optional<ProcessRef> findRunning() throws IOException {
         return processes.findRunning().stream().findFirst();
     }
@@ -167,7 +170,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         return processes.start(binary, stateDirectory, environment, logFile);
     }
 
-    /** The marker starts with a newline, because a killed etcd may have left an incomplete line. */
+    /** Writes the start marker on a new line, because a killed etcd may have left an incomplete line. */
     private void writeStartMarker() {
         try {
             Files.writeString(
@@ -197,7 +200,8 @@ public final class ChildProcessUnit implements EtcdUnit {
     }
 
     /**
-     * {@inheritDoc} All invocations share one file, so only the latest is available, and only if this agent started it.
+     * {@inheritDoc} All invocations share one log file, so only the log of the latest invocation is available, and only
+     * if this agent process started it.
      */
     @Override
     public List<String> invocationLog(String invocation, int maxLines) throws UnitException {
@@ -212,7 +216,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         return new NoRescueTimer();
     }
 
-    /** Without systemd, nothing outside the agent could run a timer. */
+    /** A no-op timer: the rescue timer requires systemd. */
     private static final class NoRescueTimer implements RescueTimer {
 
         @Override

@@ -112,7 +112,7 @@ class ChildProcessUnitTest {
 
     @Test
     void state_invalidSettings_isFailedWithExitStatus() throws Exception {
-        program.set("ETCD_NAME", "invalid");
+        program.setVariable("ETCD_NAME", "invalid");
         ChildProcessUnit unit = program.unit();
 
         unit.start();
@@ -124,10 +124,10 @@ class ChildProcessUnitTest {
         assertTrue(String.join("\n", unit.logTail(5)).contains("invalid"), () -> "log: " + program.log());
     }
 
-    /** Otherwise, the old process would exit after the start and leave etcd down. */
+    /** Without the wait, the old process would exit after {@code start} returns and leave etcd down. */
     @Test
     void start_whileStopping_waitsForOldProcess() throws Exception {
-        program.set("ETCD_NAME", "slow");
+        program.setVariable("ETCD_NAME", "slow");
         ChildProcessUnit unit = program.unit();
         unit.start();
         program.awaitRunning();
@@ -163,7 +163,7 @@ class ChildProcessUnitTest {
     }
 
     @Test
-    void start_detachesSessionDescriptorsAndEnvironment() throws Exception {
+    void start_doesNotInheritSessionStreamsOrEnvironment() throws Exception {
         ChildProcessUnit unit = program.unit();
         unit.start();
         program.awaitRunning();

@@ -146,7 +146,7 @@ final class DetachedProcesses {
         }
     }
 
-    /** Uses a stream, because a channel would fail in an interrupted thread and hide all processes. */
+    /** Reads a file with a stream. A channel would fail on an interrupted thread, so that no process would be found. */
     private static String read(Path file) throws IOException {
         try (InputStream in = new FileInputStream(file.toFile())) {
             return new String(in.readAllBytes(), StandardCharsets.UTF_8);

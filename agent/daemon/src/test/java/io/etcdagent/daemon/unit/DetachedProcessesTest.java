@@ -32,8 +32,8 @@ class DetachedProcessesTest {
         processes = create(directory);
     }
 
-    private static DetachedProcesses create(Path owner) {
-        return new DetachedProcesses("the program", "TEST_MARKER", owner);
+    private static DetachedProcesses create(Path stateDirectory) {
+        return new DetachedProcesses("the program", "TEST_MARKER", stateDirectory);
     }
 
     @AfterEach
@@ -42,7 +42,7 @@ class DetachedProcessesTest {
     }
 
     @Test
-    void findRunning_returnsOnlyProcessesOfSameOwner() throws Exception {
+    void findRunning_returnsOnlyProcessesWithSameMarker() throws Exception {
         ProcessRef startedProcess = start("exec sleep 600");
         ProcessRef discoveredProcess = awaitProcess();
 
@@ -51,7 +51,7 @@ class DetachedProcessesTest {
         assertFalse(
                 new ProcessRef(discoveredProcess.pid(), discoveredProcess.startTicks() + 1, Optional.empty())
                         .isRunning(),
-                "the PID was reused");
+                "a process with the same PID but another start time must not match");
         assertEquals(List.of(), create(directory.resolve("nested")).findRunning());
         assertEquals(List.of(), create(Path.of("/")).findRunning());
     }
@@ -71,7 +71,7 @@ class DetachedProcessesTest {
     /** An orphan may be reparented to a process that never reaps it. */
     @Test
     void zombie_countsAsExited() throws Exception {
-        // The shell execs sleep, which never reaps the child. The child must exit after the exec, because the shell
+        // The shell execs sleep, which never reaps the child. The child must not exit before the exec, or the shell
         // would reap it.
         start("read line <'" + fifo() + "' & exec sleep 600");
         List<ProcessRef> parentAndChild =
@@ -83,7 +83,7 @@ class DetachedProcessesTest {
         Files.writeString(fifo(), "go\n");
 
         Await.until("the child exits", TIMEOUT, () -> !child.isRunning());
-        assertTrue(ProcessHandle.of(child.pid()).isPresent(), "still a zombie");
+        assertTrue(ProcessHandle.of(child.pid()).isPresent(), "the child should still exist as a zombie");
     }
 
     @Test

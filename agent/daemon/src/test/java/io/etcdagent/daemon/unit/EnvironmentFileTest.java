@@ -25,7 +25,7 @@ class EnvironmentFileTest {
                 ETCD_DATA_DIR=/var/lib/etcd
                 ETCD_INITIAL_CLUSTER=etcd1=https://10.0.0.1:2380,etcd2=https://10.0.0.2:2380
 
-                # Flannel need etcd v2 API
+                # Flannel needs the etcd v2 API
                 ETCD_ENABLE_V2=true
                 """;
 
@@ -48,8 +48,11 @@ class EnvironmentFileTest {
     @Test
     void read_quotesAndEscapes_matchesSystemd() throws Exception {
         assertValue("a b", "  A  =\t a b \t\n", "blanks around name and value are dropped");
-        assertValue(" a \"b\" $c \\n # ", "A=\" a \\\"b\\\" \\$c \\n # \"\n", "double quotes escape four characters");
-        assertValue(" a \\ \" $c ", "A=' a \\ \" $c '\n", "single quotes keep everything");
+        assertValue(
+                " a \"b\" $c \\n # ",
+                "A=\" a \\\"b\\\" \\$c \\n # \"\n",
+                "only some characters can be escaped in double quotes");
+        assertValue(" a \\ \" $c ", "A=' a \\ \" $c '\n", "text in single quotes is literal");
         assertValue("abc d", "A=\"a\" 'b' c d\n", "quoted parts are concatenated");
         assertValue("a\"b\" 'c'", "A=a\"b\" 'c'\n", "a quote inside an unquoted value is an ordinary character");
         assertValue("a\nb", "A=\"a\nb\"\n", "quoted values span lines");

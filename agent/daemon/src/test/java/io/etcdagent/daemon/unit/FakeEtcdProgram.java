@@ -43,7 +43,7 @@ final class FakeEtcdProgram {
         Files.setPosixFilePermissions(binary(), PosixFilePermissions.fromString("rwxr-xr-x"));
     }
 
-    void set(String name, String value) {
+    void setVariable(String name, String value) {
         environment.put(name, value);
     }
 
@@ -60,9 +60,7 @@ final class FakeEtcdProgram {
         return new ChildProcessUnit(binary(), environment, directory, logFile());
     }
 
-    /**
-     * Waits until the program has started. Until then, the environment that identifies it may be unreadable.
-     */
+    /** Waits until the program has started. Before that, its environment, which holds the marker, may be unreadable. */
     void awaitRunning() {
         Await.until(
                 "the program starts",

@@ -87,7 +87,7 @@ class HookDirectoryTest {
         assertBlocked("is not an executable file", "upgrade");
     }
 
-    /** The directories on the path to its target would not be checked. */
+    /** The permissions of the target's parent directories are not checked, so symbolic links are unsafe. */
     @Test
     void blocker_symbolicLink_isRejected() throws Exception {
         Files.createSymbolicLink(scripts.directory().resolve("upgrade"), Path.of("/bin/sh"));

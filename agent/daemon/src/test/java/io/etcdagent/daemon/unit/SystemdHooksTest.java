@@ -21,7 +21,9 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Uses the properties that systemd 252 printed for a oneshot service with RemainAfterExit=yes. */
+/**
+ * The unit properties in these tests were recorded from systemd 252, for a oneshot service with RemainAfterExit=yes.
+ */
 class SystemdHooksTest {
 
     private static final String UNIT = "etcd-agent-hook@up.grade-1.service";

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The fake reports one set of properties for both the timer and its service. */
+/** Note that {@link FakeSystemd} returns the same properties for the timer and its service. */
 class SystemdRescueTimerTest {
 
     private FakeSystemd systemd;

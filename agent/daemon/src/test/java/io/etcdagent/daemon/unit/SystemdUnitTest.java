@@ -21,7 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Uses the properties that systemd 252 printed for Debian's etcd.service. */
+/** The unit properties in these tests were recorded from systemd 252, for Debian's etcd.service. */
 class SystemdUnitTest {
 
     private static final String INVOCATION = "5aaa17d87a3e4a3aa22890d15729ec2b";
