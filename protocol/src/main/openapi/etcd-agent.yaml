@@ -823,6 +823,7 @@ components:
             - /problems/internal-error
             - /problems/busy
             - /problems/not-ready
+            - /problems/restarting
             - /problems/unavailable
         title: { type: string }
         status: { type: integer, format: int32, description: The HTTP status. }
@@ -1147,7 +1148,8 @@ components:
       type: string
       enum:
         [unit-known, cluster-reachable, all-members-started, others-healthy, quorum-without-me, no-alarm,
-         no-learner-joining, one-leader, caught-up, no-other-disruption, lock-available, same-member, peer-tls, disk-space,
+         no-learner-joining, one-leader, caught-up, stable-quorum,
+         no-other-disruption, lock-available, same-member, peer-tls, disk-space,
          next-start, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
          settled, member-identified, member-dead, etcd-binary, data-directory, data-unusable, no-quorum, members-lost,
          data-source, intact-data, wal-applied, latest-data, confirmed, host-lost, remaining-quorum, peer-url,
@@ -1221,8 +1223,9 @@ components:
          removal-applied-twice, removed, initial-cluster-mismatch, peer-url-mismatch, bootstrap-peers-unreachable,
          two-clusters, lost-writes, ca-not-reloaded, cluster-id-mismatch, member-id-mismatch, member-not-started,
          certificate-expired, certificate-authority, certificate-names, tls-rejected, no-quorum, quorum-unknown,
-         corrupt, no-space, clock-drift, peer-unreachable, slow-disk, settings-rejected, crashed-loading-data,
-         unknown-error, next-start, cluster-replaced, cluster-rebuilt]
+         corrupt, no-space, member-absent, member-flapping,
+         clock-drift, peer-unreachable, slow-disk, settings-rejected, crashed-loading-data,
+         unknown-error, next-start, start-blocked, cluster-replaced, cluster-rebuilt]
 
     RecoveryAdvice:
       description: |
@@ -1325,7 +1328,7 @@ components:
         overrides:
           type: array
           description: The soft gates to override. Requires a reason.
-          items: { type: string, examples: [no-alarm, no-learner-joining, caught-up, settled] }
+          items: { type: string, examples: [no-alarm, no-learner-joining, caught-up, stable-quorum, settled] }
         keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm, the number of past revisions to keep. Defaults to 0." }
         cluster: { type: string, maxLength: 500, description: "Required for rebuild. The cluster name as reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default." }
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }

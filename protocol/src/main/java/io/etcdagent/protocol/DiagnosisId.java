@@ -70,6 +70,8 @@ public enum DiagnosisId implements WireEnum {
     QUORUM_UNKNOWN,
     CORRUPT,
     NO_SPACE,
+    MEMBER_ABSENT,
+    MEMBER_FLAPPING,
     CLOCK_DRIFT,
     PEER_UNREACHABLE,
     SLOW_DISK,

@@ -21,6 +21,7 @@ public enum GateId implements WireEnum {
     NO_LEARNER_JOINING,
     ONE_LEADER,
     CAUGHT_UP,
+    STABLE_QUORUM,
     NO_OTHER_DISRUPTION,
     LOCK_AVAILABLE,
     SAME_MEMBER,

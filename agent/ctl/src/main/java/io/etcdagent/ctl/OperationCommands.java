@@ -81,7 +81,7 @@ final class OperationCommands {
                         + " nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
                         + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
+                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
             },
             footer = {
                 "  etcd-agentctl restart --dry-run",
@@ -112,7 +112,7 @@ final class OperationCommands {
                         + " on all nodes. If the host reboots, etcd may start automatically, but you must still run 'start' before another member can be restarted.",
                 "Before replacing the disk, run 'systemctl disable etcd', so that a reboot does not start etcd without"
                         + " its data. Enable it again afterwards.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up."
+                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum."
             },
             footer = {"  etcd-agentctl stop --dry-run", "  etcd-agentctl stop --reason 'more memory'"})
     static final class StopCommand extends StoppingCommand {
@@ -192,7 +192,7 @@ final class OperationCommands {
                 "Waits for the restart lock and checks the gates, as 'restart' does. etcd keeps running until the"
                         + " reboot stops it. The lock is released when the host is back and its member is healthy."
                         + " Until then, no other member is stopped.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
+                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
             },
             footer = "  etcd-agentctl reboot-lock acquire --reason 'new kernel' && systemctl reboot")
     static final class AcquireCommand extends StoppingCommand {
@@ -260,7 +260,7 @@ final class OperationCommands {
                 "Shrink the database file by releasing unused space",
                 "The member does not respond while etcd rewrites the file, so the same lock and gates apply as for a"
                         + " restart. To see how much space is unused, compare DB SIZE and IN USE in 'etcd-agentctl members'.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, settled."
+                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
             },
             footer = {
                 "  etcd-agentctl defragment --dry-run",

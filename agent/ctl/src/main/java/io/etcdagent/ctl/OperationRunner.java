@@ -13,6 +13,8 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.AgentUnreachableException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -23,6 +25,11 @@ import org.jspecify.annotations.Nullable;
 
 /** Starts operations, and prints their progress and their result. */
 final class OperationRunner {
+
+    /** The start timeout of etcd-agent.service. */
+    private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
+
+    private static final Duration RESUBMIT_DELAY = Duration.ofMillis(250);
 
     private final EtcdAgentCtl ctl;
     private final Terminal terminal;
@@ -53,8 +60,7 @@ final class OperationRunner {
     /** Runs an operation and returns its final state. */
     OperationView runToCompletion(OperationRequest request)
             throws AgentException, CommandException, InterruptedException {
-        OperationView operation = ctl.request(
-                agent -> agent.startOperation(request, UUID.randomUUID().toString()));
+        OperationView operation = submit(request);
         if (operation.state() == OperationState.RUNNING) {
             operation = follow(operation);
         } else if (ctl.isJson()) {
@@ -73,6 +79,40 @@ final class OperationRunner {
                             : NoticeLayout.format(notice, color, operation.gates()));
         }
         return operation;
+    }
+
+    /** Submits the request. If the agent restarts first, waits for it and repeats the request with the same key. */
+    private OperationView submit(OperationRequest request)
+            throws AgentException, CommandException, InterruptedException {
+        String idempotencyKey = UUID.randomUUID().toString();
+        EtcdAgentCtl.AgentCall<OperationView> call = agent -> agent.startOperation(request, idempotencyKey);
+        try {
+            return ctl.request(call);
+        } catch (AgentProblemException e) {
+            if (e.kind() != AgentProblemException.Kind.RESTARTING) {
+                throw e;
+            }
+            terminal.printError(e.problem().detail() + " Waiting for the agent.");
+        }
+        long deadlineNanos = System.nanoTime() + AGENT_RESTART_TIMEOUT.toNanos();
+        while (true) {
+            Thread.sleep(RESUBMIT_DELAY.toMillis());
+            try {
+                return ctl.request(call);
+            } catch (AgentException e) {
+                if (!isCausedByRestart(e) || System.nanoTime() - deadlineNanos >= 0) {
+                    throw e;
+                }
+            }
+        }
+    }
+
+    private static boolean isCausedByRestart(AgentException e) {
+        if (e instanceof AgentProblemException problem) {
+            return problem.kind() == AgentProblemException.Kind.RESTARTING
+                    || problem.kind() == AgentProblemException.Kind.NOT_READY;
+        }
+        return e instanceof AgentUnreachableException;
     }
 
     private OperationView follow(OperationView operation)

@@ -60,6 +60,17 @@ final class OperationCommandsTest extends CtlFixture {
     }
 
     @Test
+    void restart_agentRestarting_resubmitsRequest() throws IOException {
+        startAgent(
+                FakeAgent.problem(503, ResponseFixtures.problem(503, "restarting", "The agent is restarting.")),
+                FakeAgent.problem(503, ResponseFixtures.problem(503, "not-ready", "The agent is starting.")),
+                ACCEPTED,
+                lines(QUEUED, STOPPING, FINISHED));
+
+        assertEquals(new CtlResult(0, PROGRESS, "The agent is restarting. Waiting for the agent.\n"), ctl("restart"));
+    }
+
+    @Test
     void restart_jsonOutput_printsOneLinePerEvent() throws IOException {
         startAgent(ACCEPTED, lines(QUEUED, FINISHED));
 

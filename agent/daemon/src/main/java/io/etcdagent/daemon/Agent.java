@@ -7,11 +7,16 @@ import io.etcdagent.daemon.api.HealthApi;
 import io.etcdagent.daemon.api.LockApi;
 import io.etcdagent.daemon.api.OperationsApi;
 import io.etcdagent.daemon.api.RolloutsApi;
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.ConfigReport;
+import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.data.DataReader;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.PeerUrlChange;
 import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.Credentials;
 import io.etcdagent.daemon.etcd.EtcdLogin;
@@ -27,6 +32,7 @@ import io.etcdagent.daemon.metrics.AgentMetrics;
 import io.etcdagent.daemon.metrics.EventCounters;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.preflight.HostPreflight;
+import io.etcdagent.daemon.storage.SandboxMounts;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.supervision.StatusLine;
 import io.etcdagent.daemon.supervision.SystemdNotifier;
@@ -35,6 +41,8 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.BootId;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.OperationKind;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -56,6 +64,7 @@ final class Agent implements AutoCloseable {
 
     private final AgentConfig config;
     private final Supplier<List<ConfigProblem>> configProblems;
+    private final ConfigTracker configTracker;
     private final Platform platform;
     private final StateDirectory stateDirectory;
     private final LocalState state;
@@ -64,6 +73,7 @@ final class Agent implements AutoCloseable {
     private final LocalHost host;
     private final ClusterServices cluster;
     private final AgentCore core;
+    private final SelfRestart selfRestart;
     private final HealthApi healthApi;
     private final AgentMetrics metrics;
     private final List<Route> routes;
@@ -80,13 +90,20 @@ final class Agent implements AutoCloseable {
      * Creates all components and loads the saved state. Nothing runs until {@link #start} is called.
      *
      * @param configProblems the configuration problems to log after startup
+     * @param configLoader repeats the discovery of etcd's settings
      */
-    Agent(AgentConfig config, Supplier<List<ConfigProblem>> configProblems, String version, Platform platform)
+    Agent(
+            AgentConfig config,
+            Supplier<List<ConfigProblem>> configProblems,
+            Supplier<ConfigReport> configLoader,
+            String version,
+            Platform platform)
             throws IOException, UnitException {
         this.config = config;
         this.configProblems = configProblems;
         this.platform = platform;
         Time time = platform.time();
+        configTracker = new ConfigTracker(config, configLoader, time);
 
         // Locks the directory, so that a second agent fails here.
         stateDirectory = StateDirectory.lock(config.stateDirectory());
@@ -108,19 +125,19 @@ final class Agent implements AutoCloseable {
                 threads.probeExecutor,
                 time);
 
-        CoreConfig coreConfig = CoreConfig.from(config, platform.rolloutGateTimeout());
+        CoreConfig coreConfig = CoreConfig.from(configTracker, platform.rolloutGateTimeout());
         EventCounters counters = new EventCounters(time::nanos);
         RollbackDetector rollbacks = new RollbackDetector(
                 state.directory(),
                 unit,
-                member -> describeMismatch(config, member).isPresent(),
+                member -> describeMismatch(member).isPresent(),
                 host.connections(),
                 config.keys().highWaterMarks(),
                 host.identity().host(),
                 time);
         cluster = new ClusterServices(coreConfig, host, state, rollbacks::losses, counters);
         HostServices services = new HostServices(
-                config,
+                configTracker,
                 platform,
                 host,
                 state,
@@ -129,6 +146,9 @@ final class Agent implements AutoCloseable {
                 tls,
                 platform.createBackupHooks(config, stateDirectory, time));
         core = new AgentCore(coreConfig, host, state, cluster, services.newDataAccess(), counters, services);
+
+        selfRestart = createSelfRestart();
+        cluster.health().setUnitListener(this::followSettings);
 
         healthApi = new HealthApi(
                 cluster.health(),
@@ -173,7 +193,8 @@ final class Agent implements AutoCloseable {
     private AgentApi createApi(HostServices services, RollbackDetector rollbacks, EventCounters counters) {
         return new AgentApi(
                 healthApi,
-                new OperationsApi(core.operations(), counters::recordRefusals, threads.probeExecutor),
+                new OperationsApi(
+                        core.operations(), this::restartIfOutdated, counters::recordRefusals, threads.probeExecutor),
                 new RolloutsApi(core.rollouts(), counters::recordRefusals),
                 new LockApi(
                         cluster.lock(),
@@ -194,6 +215,46 @@ final class Agent implements AutoCloseable {
                 services.backups()::view,
                 services.backups()::submit,
                 metrics::render);
+    }
+
+    private SelfRestart createSelfRestart() throws IOException {
+        boolean supervised = platform.notifyEnvironment().socket().isPresent();
+        Optional<SandboxMounts> dataMounts = config.member()
+                .map(member ->
+                        SandboxMounts.capture(member.settings().dataDirectory().value()));
+        return new SelfRestart(
+                configTracker,
+                () -> dataMounts.isPresent() && dataMounts.get().wasReplaced(),
+                () -> supervised && !isOperationRunning());
+    }
+
+    private void followSettings(UnitState unit, boolean onDemand) {
+        updateConfig(unit, onDemand);
+        if (unit.mainPid() != 0) {
+            selfRestart.checkConnectionSettings();
+        }
+    }
+
+    private void updateConfig(UnitState unit, boolean onDemand) {
+        ClusterView view = cluster.latestView();
+        configTracker.update(
+                unit.mainPid(), view.localId().flatMap(view::status).isPresent(), onDemand);
+    }
+
+    /** Returns the reason if the agent has to restart before it can run the operation, and initiates that restart. */
+    private Optional<String> restartIfOutdated(OperationKind kind) {
+        try {
+            updateConfig(host.unit().state(), true);
+        } catch (UnitException e) {
+            // The gates of the operation report this.
+            log.debug("Cannot read the state of {}: {}", host.unit().name(), e.getMessage());
+        }
+        return selfRestart.checkBefore(kind);
+    }
+
+    /** Blocks until the agent must exit so that systemd restarts it, and returns the reason as a sentence. */
+    String awaitRestartRequest() throws InterruptedException {
+        return selfRestart.await();
     }
 
     private Optional<Watchdog> createWatchdog() throws IOException {
@@ -227,21 +288,41 @@ final class Agent implements AutoCloseable {
     }
 
     /** Returns a message if the member at the local endpoint is not the one in etcd's configuration. */
-    private static Optional<String> describeMismatch(AgentConfig config, Member respondingMember) {
-        return config.member().flatMap(member -> member.describeNameMismatch(respondingMember));
+    private Optional<String> describeMismatch(Member respondingMember) {
+        return configTracker.current().member().flatMap(member -> member.describeNameMismatch(respondingMember));
     }
 
     /** Returns the problems of this agent that a health check of the members does not reveal. */
     private List<String> localProblems() {
-        return Stream.of(
-                        cluster.latestView().localMember().flatMap(member -> describeMismatch(config, member)),
+        Stream<String> problems = Stream.of(
+                        cluster.latestView().localMember().flatMap(member -> describeMismatch(member)),
                         tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
                         Optional.ofNullable(tlsListener).flatMap(TlsListener::error),
                         core.rollouts()
                                 .formatError()
                                 .map(error -> "This agent cannot take part in the rollout: " + error + "."))
-                .flatMap(Optional::stream)
-                .toList();
+                .flatMap(Optional::stream);
+        Stream<String> peerUrlProblem =
+                findOutdatedPeerUrl().stream().flatMap(change -> Stream.of(change.describe(), PeerUrlChange.REMEDY));
+        return Stream.concat(problems, peerUrlProblem).toList();
+    }
+
+    /**
+     * Returns the change if etcd already runs with peer URLs that the member list lacks. Such a member looks healthy
+     * because it still dials its peers. However, it cannot receive a snapshot or reach a second member in the same state.
+     */
+    private Optional<PeerUrlChange> findOutdatedPeerUrl() {
+        ClusterView view = cluster.latestView();
+        Member member = view.localMember().orElse(null);
+        LocalMember configured = configTracker.current().member().orElse(null);
+        if (member == null
+                || configured == null
+                || view.status(member.id()).isEmpty()
+                || view.isListStale()
+                || describeMismatch(member).isPresent()) {
+            return Optional.empty();
+        }
+        return PeerUrlChange.find(member, configured.settings()).filter(change -> !change.isPossibleAlias());
     }
 
     /**
@@ -286,7 +367,7 @@ final class Agent implements AutoCloseable {
     }
 
     /** Returns whether an operation is running, which the next agent process would have to resume after an exit. */
-    boolean isOperationRunning() {
+    private boolean isOperationRunning() {
         return core.operations().current().isPresent();
     }
 

@@ -110,7 +110,7 @@ public final class AgentCore implements AutoCloseable {
         localEtcd = new LocalEtcd(
                 host.unit(),
                 connections,
-                config.endpoint(),
+                config::endpoint,
                 () -> host.preflight().check(cluster.latestView()),
                 data.diagnosis(),
                 cluster::configuredMember,

@@ -68,7 +68,7 @@ public final class ClusterServices {
                 state.directory(), host.identity(), host.bootIdSource(), state.operationStore()::lastOperation, time);
         probe = new ClusterProbe(
                 host.connections(),
-                config.endpoint(),
+                config::endpoint,
                 state.memberCache(),
                 host.probeExecutor(),
                 time,

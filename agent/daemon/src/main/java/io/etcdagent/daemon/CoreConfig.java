@@ -2,23 +2,26 @@ package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.cluster.ClusterProbe.BootstrapPeers;
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import java.net.URI;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.Supplier;
 
 /**
  * The configuration of {@link AgentCore}.
  *
- * @param endpoint the client URL of the local member
- * @param member the local member according to etcd's configuration, without an ID; empty if that could not be read
+ * @param endpointSource returns the current client URL of the local member
+ * @param memberSource returns the local member according to etcd's current configuration, without an ID, or empty if
+ *     that could not be read
  * @param gateTimeout how long a rollout waits for a failed gate to pass
  */
 public record CoreConfig(
         Keys keys,
-        URI endpoint,
-        Optional<ConfiguredMember> member,
+        Supplier<URI> endpointSource,
+        Supplier<Optional<ConfiguredMember>> memberSource,
         BootstrapPeers bootstrapPeers,
         Duration healthInterval,
         Duration verifyTimeout,
@@ -28,14 +31,15 @@ public record CoreConfig(
     /** The timeout of one call to the cluster, including failover to other members. */
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
-    static CoreConfig from(AgentConfig config, Duration gateTimeout) {
-        Optional<ConfiguredMember> configuredMember = config.member()
-                .map(member ->
-                        new ConfiguredMember(member.settings().name().value(), member.peerUrls(), Optional.empty()));
+    static CoreConfig from(ConfigTracker tracker, Duration gateTimeout) {
+        AgentConfig config = tracker.current();
         return new CoreConfig(
                 config.keys(),
-                config.endpoint(),
-                configuredMember,
+                () -> tracker.current().endpoint(),
+                () -> tracker.current()
+                        .member()
+                        .map(member -> new ConfiguredMember(
+                                member.settings().name().value(), member.peerUrls(), Optional.empty())),
                 bootstrapPeers(config),
                 config.healthInterval(),
                 config.verifyTimeout(),
@@ -51,6 +55,14 @@ public record CoreConfig(
                         member.initialPeerUrls(),
                         member.guessPeerClientUrls(config.endpoint())))
                 .orElse(BootstrapPeers.NONE);
+    }
+
+    URI endpoint() {
+        return endpointSource.get();
+    }
+
+    Optional<ConfiguredMember> member() {
+        return memberSource.get();
     }
 
     /** Returns the age at which a health observation is considered stale. */

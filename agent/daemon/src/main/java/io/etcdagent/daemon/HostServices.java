@@ -6,18 +6,23 @@ import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.DiskSpaceReports;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ConnectivityMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.NewConnectionProbe;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.ConfigTracker;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.EtcdHttp;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
@@ -49,6 +54,7 @@ final class HostServices implements AgentCore.Extension {
     private final RollbackDetector rollbacks;
     private final OtherClusters otherClusters;
     private final NewConnectionProbe newConnections;
+    private final ConnectivityMonitor connectivity;
     private final NodeMonitor nodeMonitor;
     private final PreflightMonitor preflightMonitor;
     private final Diagnostics diagnostics;
@@ -56,7 +62,7 @@ final class HostServices implements AgentCore.Extension {
     private final Backups backups;
 
     HostServices(
-            AgentConfig config,
+            ConfigTracker configTracker,
             Platform platform,
             LocalHost host,
             LocalState state,
@@ -64,7 +70,7 @@ final class HostServices implements AgentCore.Extension {
             RollbackDetector rollbacks,
             Optional<ClientTls> tls,
             BackupHooks backupHooks) {
-        this.config = config;
+        this.config = configTracker.current();
         this.platform = platform;
         this.host = host;
         this.state = state;
@@ -90,10 +96,12 @@ final class HostServices implements AgentCore.Extension {
                 config.member().flatMap(LocalMember::peerClientFiles).map(files -> new ClientTls(files, nanoClock)),
                 host.probeExecutor(),
                 time);
+        connectivity = new ConnectivityMonitor(
+                host.connections(), new EtcdHttp(tls, nanoClock), this::isInMaintenance, host.probeExecutor(), time);
         nodeMonitor = new NodeMonitor(
-                NodeMonitor.Sources.of(
-                        config.endpoint(),
-                        config.member(),
+                () -> NodeMonitor.Sources.of(
+                        configTracker.current().endpoint(),
+                        configTracker.current().member(),
                         config.tls(),
                         config.tlsListener()
                                 .map(TlsListener.Settings::certificates)
@@ -202,6 +210,25 @@ final class HostServices implements AgentCore.Extension {
                 .orElse(OptionalLong.empty());
     }
 
+    private ClusterView recheckRollbacks(ClusterView view, Optional<UnitState> unit) {
+        return rollbacks.recheck(
+                unit.map(state -> rollbacks.recheckStartup(view, state)).orElse(view));
+    }
+
+    /**
+     * Returns whether an operator may have stopped the member for maintenance. Only a stop lasts indefinitely. Any other
+     * disruption record is stale once its member has been absent for long.
+     */
+    private boolean isInMaintenance(Member member) {
+        CachedDisruption.State record = cluster.sharedState().disruption().state();
+        if (record instanceof CachedDisruption.State.Present present) {
+            Disruption disruption = present.stored().disruption();
+            return disruption.isKeepingMemberDown()
+                    && disruption.memberId().equals(member.id().hex());
+        }
+        return !(record instanceof CachedDisruption.State.Absent);
+    }
+
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
     private ClusterView followRestore(ClusterView view) {
         rollbacks.acceptedSuccessor(view).ifPresent(cluster.probe()::switchTo);
@@ -211,14 +238,16 @@ final class HostServices implements AgentCore.Extension {
     @Override
     public List<FollowUp> healthFollowUps() {
         return List.of(
-                (view, onDemand) -> onDemand ? rollbacks.recheck(view) : view,
-                (view, onDemand) -> followRestore(otherClusters.annotate(view)),
-                newConnections);
+                (view, unit, onDemand) -> onDemand ? recheckRollbacks(view, unit) : view,
+                (view, unit, onDemand) -> followRestore(otherClusters.annotate(view)),
+                (view, unit, onDemand) -> newConnections.apply(view, onDemand),
+                (view, unit, onDemand) -> connectivity.annotate(view));
     }
 
     @Override
     public void startMonitors() {
         otherClusters.start();
+        connectivity.start();
         nodeMonitor.start();
         preflightMonitor.start();
         rollbacks.start(cluster.health()::latestFull, cluster.sharedState(), config.healthInterval());
@@ -241,6 +270,7 @@ final class HostServices implements AgentCore.Extension {
         rollbacks.close();
         preflightMonitor.close();
         nodeMonitor.close();
+        connectivity.close();
         otherClusters.close();
     }
 }

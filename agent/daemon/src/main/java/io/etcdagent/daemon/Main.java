@@ -12,7 +12,6 @@ import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
-import io.etcdagent.daemon.storage.SandboxMounts;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.UnitException;
 import java.io.IOException;
@@ -23,8 +22,6 @@ import java.time.Clock;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -37,12 +34,6 @@ public final class Main {
     private static final int EXIT_FAILURE = 1;
     private static final int EXIT_USAGE = 2;
     private static final int EXIT_HARMFUL_START = 3;
-
-    /** How often discovery is repeated until etcd is running. Each attempt calls systemctl. */
-    private static final long DISCOVERY_INTERVAL_SECONDS = 10;
-
-    /** How often to check whether the data directory was replaced. Each check reads the mount table. */
-    private static final long DATA_DIRECTORY_CHECK_INTERVAL_SECONDS = 30;
 
     private static final String HELP = """
             Usage: etcd-agent [--help | --version | --check-config | --check-start | --data-paths]
@@ -259,7 +250,11 @@ public final class Main {
         AtomicInteger status = new AtomicInteger(0);
         try {
             Agent agent = new Agent(
-                    config, () -> report.withCertificates(Clock.systemUTC()).problems(), version(), platform);
+                    config,
+                    () -> report.withCertificates(Clock.systemUTC()).problems(),
+                    () -> loadConfig(SettingValues.of(environment)),
+                    version(),
+                    platform);
             // By default the JVM exits with status 143 on SIGTERM, which systemd treats as a failure.
             Runtime.getRuntime()
                     .addShutdownHook(new Thread(
@@ -269,49 +264,12 @@ public final class Main {
                             },
                             "shutdown"));
             agent.start();
-            awaitRestartCondition(report, agent);
+            // On a signal, the shutdown hook ends the process instead.
+            log.warn("{} Exiting so that systemd restarts the agent.", agent.awaitRestartRequest());
         } catch (IOException | UnitException e) {
             err.println(errorPrefix + e.getMessage());
         }
         status.set(EXIT_FAILURE);
         return EXIT_FAILURE;
-    }
-
-    /**
-     * Blocks until the agent must be restarted, because it discovers etcd's settings and sets up its sandbox only at
-     * startup. On a signal, the shutdown hook ends the process instead.
-     */
-    private void awaitRestartCondition(ConfigReport report, Agent agent) throws InterruptedException {
-        Optional<SandboxMounts> dataMounts = report.discoveryResult()
-                .member()
-                .filter(member -> environment.containsKey("NOTIFY_SOCKET"))
-                .map(member ->
-                        SandboxMounts.capture(member.settings().dataDirectory().value()));
-        CountDownLatch neverReleased = new CountDownLatch(1);
-        boolean provisional = report.isProvisional();
-        while (provisional || dataMounts.isPresent()) {
-            if (provisional) {
-                ConfigReport latestReport = loadConfig(SettingValues.of(environment));
-                provisional = latestReport.config().isEmpty()
-                        || !latestReport.discoveryResult().running();
-                if (!provisional && report.isOutdatedBy(latestReport.config().orElseThrow())) {
-                    log.warn(
-                            "etcd is now running at {} with different connection settings than assumed at startup ({})."
-                                    + " Exiting so that systemd restarts the agent.",
-                            latestReport.config().orElseThrow().endpoint(),
-                            report.config().orElseThrow().endpoint());
-                    return;
-                }
-            }
-            boolean replaced = dataMounts.isPresent() && dataMounts.get().wasReplaced();
-            if (replaced && !agent.isOperationRunning()) {
-                log.warn("etcd's data directory was replaced, and the new one is not writable in the agent's sandbox."
-                        + " Exiting so that systemd restarts the agent.");
-                return;
-            }
-            neverReleased.await(
-                    provisional ? DISCOVERY_INTERVAL_SECONDS : DATA_DIRECTORY_CHECK_INTERVAL_SECONDS, TimeUnit.SECONDS);
-        }
-        neverReleased.await();
     }
 }

@@ -44,7 +44,8 @@ class AgentWatchdogTest {
     @BeforeEach
     void setUp() throws Exception {
         notifySocket = new FakeNotifySocket(directory.resolve("notify").toString());
-        agent = new Agent(config(), List::of, "test", new BlockingPlatform());
+        agent = new Agent(
+                loadConfig().config().orElseThrow(), List::of, this::loadConfig, "test", new BlockingPlatform());
         agent.start();
     }
 
@@ -81,7 +82,7 @@ class AgentWatchdogTest {
         notifySocket.awaitNext(KEEP_ALIVE);
     }
 
-    private AgentConfig config() {
+    private ConfigReport loadConfig() {
         SettingValues values = SettingValues.of(Map.of(
                 "ETCD_AGENT_SOCKET",
                 directory.resolve("agent.sock").toString(),
@@ -92,9 +93,7 @@ class AgentWatchdogTest {
                 // Nothing listens on this port, which must not prevent the agent from running.
                 "ETCD_AGENT_ENDPOINT",
                 "http://127.0.0.1:1"));
-        return ConfigReport.of(values, unit -> EtcdDiscovery.DiscoveryResult.unknown(List.of()))
-                .config()
-                .orElseThrow();
+        return ConfigReport.of(values, unit -> EtcdDiscovery.DiscoveryResult.unknown(List.of()));
     }
 
     private void block() {

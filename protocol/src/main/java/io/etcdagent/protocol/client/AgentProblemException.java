@@ -22,6 +22,8 @@ public final class AgentProblemException extends AgentException {
         COMPACTED,
         IDEMPOTENCY_KEY_REUSED,
         NOT_READY,
+        /** The agent restarts to reload etcd's settings. The request can be repeated in a few seconds. */
+        RESTARTING,
         /** etcd has no quorum or is unreachable. */
         UNAVAILABLE,
         OTHER

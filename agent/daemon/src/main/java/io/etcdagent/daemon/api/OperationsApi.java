@@ -24,6 +24,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Function;
 
 /** Starts, cancels and streams operations on the local member. */
 public final class OperationsApi implements AgentApi.Operations {
@@ -34,16 +35,23 @@ public final class OperationsApi implements AgentApi.Operations {
     private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(3);
 
     private final Operations operations;
+    private final Function<OperationKind, Optional<String>> restartCheck;
     private final Consumer<List<GateView>> refusalListener;
     private final Executor gateExecutor;
 
     /**
      * Creates an instance.
      *
+     * @param restartCheck returns the reason if the agent is restarting and cannot run an operation of that kind yet
      * @param refusalListener receives the failed gates of each request that is refused before it starts
      */
-    public OperationsApi(Operations operations, Consumer<List<GateView>> refusalListener, Executor gateExecutor) {
+    public OperationsApi(
+            Operations operations,
+            Function<OperationKind, Optional<String>> restartCheck,
+            Consumer<List<GateView>> refusalListener,
+            Executor gateExecutor) {
         this.operations = operations;
+        this.restartCheck = restartCheck;
         this.refusalListener = refusalListener;
         this.gateExecutor = gateExecutor;
     }
@@ -53,12 +61,20 @@ public final class OperationsApi implements AgentApi.Operations {
             throws ApiException {
         try {
             if (operations.findByKey(key).isEmpty()) {
+                refuseIfRestarting(request.kind());
                 operations.checkAdmissible(request);
                 checkGates(request);
             }
             return operations.submit(request, caller.name(), Duration.ZERO, key);
         } catch (RequestRefusedException e) {
             throw toApiException(e);
+        }
+    }
+
+    private void refuseIfRestarting(OperationKind kind) throws ApiException {
+        Optional<String> reason = restartCheck.apply(kind);
+        if (reason.isPresent()) {
+            throw ProblemType.RESTARTING.toException(reason.get() + " The agent is restarting. Nothing was changed.");
         }
     }
 

@@ -26,6 +26,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -263,8 +264,18 @@ public record HealthChecks(
                 false,
                 changes + (changes == 1 ? " leader change" : " leader changes") + " in the last "
                         + formatWindow(samples) + " (threshold " + formatNumber(threshold(Check.LEADER_CHANGES)) + ").",
-                "Check etcd's log: journalctl -u etcd --since -1h | grep -E 'lost leader|elected leader|slow'."
-                        + " The usual causes are slow disks and networks. On each node, run: etcd-agentctl health --detail");
+                leaderChangesRemedy());
+    }
+
+    private String leaderChangesRemedy() {
+        String flapping = cluster.connectivity().flapping().keySet().stream()
+                .sorted()
+                .map(cluster::label)
+                .collect(Collectors.joining(", "));
+        return flapping.isEmpty()
+                ? "Check etcd's log: journalctl -u etcd --since -1h | grep -E 'lost leader|elected leader|slow'."
+                        + " The usual causes are slow disks and networks. On each node, run: etcd-agentctl health --detail"
+                : "The likely cause is the unstable connection of " + flapping + ".";
     }
 
     /** Checks the lag of the slowest voter. Learners are excluded, because they may still be catching up. */

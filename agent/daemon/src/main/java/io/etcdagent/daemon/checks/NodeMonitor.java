@@ -38,7 +38,7 @@ public final class NodeMonitor implements AutoCloseable {
     /** How long scrapes are retained for computing rates. */
     static final Duration METRICS_RETENTION = Duration.ofHours(1);
 
-    private final Sources sources;
+    private final Supplier<Sources> sourcesSupplier;
     private final EtcdHttp http;
     private final Supplier<ClusterView> cluster;
     private final LongSupplier etcdPid;
@@ -106,19 +106,20 @@ public final class NodeMonitor implements AutoCloseable {
     /**
      * Creates a monitor.
      *
+     * @param sourcesSupplier supplies the current sources
      * @param cluster supplies the latest cluster view
      * @param etcdPid supplies the PID of the local etcd, or 0 if it is not running
      * @param thresholds the thresholds of the enabled checks
      */
     public NodeMonitor(
-            Sources sources,
+            Supplier<Sources> sourcesSupplier,
             EtcdHttp http,
             Supplier<ClusterView> cluster,
             LongSupplier etcdPid,
             Map<Check, Double> thresholds,
             Duration interval,
             Time time) {
-        this.sources = sources;
+        this.sourcesSupplier = sourcesSupplier;
         this.http = http;
         this.cluster = cluster;
         this.etcdPid = etcdPid;
@@ -147,8 +148,8 @@ public final class NodeMonitor implements AutoCloseable {
     /** Queries etcd for its current quota, which may have been raised since the last measurement. */
     public OptionalLong currentQuota() {
         try {
-            OptionalDouble quota =
-                    EtcdMetrics.read(http, sources.metricsUrls(), time.nanos()).quota();
+            OptionalDouble quota = EtcdMetrics.read(http, sourcesSupplier.get().metricsUrls(), time.nanos())
+                    .quota();
             return quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : OptionalLong.empty();
         } catch (IOException e) {
             return OptionalLong.empty();
@@ -174,6 +175,7 @@ public final class NodeMonitor implements AutoCloseable {
 
     /** Takes one measurement. Not thread-safe. */
     void measure() {
+        Sources sources = sourcesSupplier.get();
         Optional<String> failure = Optional.empty();
         OptionalDouble quota = OptionalDouble.empty();
         try {

@@ -157,12 +157,15 @@ public final class ClusterProbe {
     private record AlarmsResult(List<Alarm> active, Optional<String> failure) {}
 
     private final EtcdConnections connections;
-    private final URI localEndpoint;
+    private final Supplier<URI> localEndpointSource;
     private final MemberCache cache;
     private final ExecutorService executor;
     private final Time time;
     private final Supplier<DataLoss> dataLoss;
     private final BootstrapPeers bootstrapPeers;
+
+    /** Read once per probe, because responses are looked up by endpoint. */
+    private URI localEndpoint;
 
     private @Nullable ClusterView lastView;
 
@@ -172,19 +175,20 @@ public final class ClusterProbe {
     /**
      * Creates a probe.
      *
-     * @param localEndpoint the configured client URL of the local member
+     * @param localEndpointSource returns the current client URL of the local member
      * @param executor needs one thread per member, so that a hung member does not delay the others
      */
     public ClusterProbe(
             EtcdConnections connections,
-            URI localEndpoint,
+            Supplier<URI> localEndpointSource,
             MemberCache cache,
             ExecutorService executor,
             Time time,
             Supplier<DataLoss> dataLoss,
             BootstrapPeers bootstrapPeers) {
         this.connections = connections;
-        this.localEndpoint = localEndpoint;
+        this.localEndpointSource = localEndpointSource;
+        this.localEndpoint = localEndpointSource.get();
         this.cache = cache;
         this.executor = executor;
         this.time = time;
@@ -217,7 +221,9 @@ public final class ClusterProbe {
      */
     public ClusterView observeRoutine() throws InterruptedException {
         Optional<ClusterView> unchanged =
-                lastView != null && lastView.isFullyHealthy() ? refreshStatuses(lastView) : Optional.empty();
+                lastView != null && lastView.isFullyHealthy() && localEndpoint.equals(localEndpointSource.get())
+                        ? refreshStatuses(lastView)
+                        : Optional.empty();
         return unchanged.isPresent() ? unchanged.get() : observeForDisplay();
     }
 
@@ -250,6 +256,7 @@ public final class ClusterProbe {
 
     private ClusterView probe(boolean withAlarms) throws InterruptedException {
         pendingSwitch.getAndSet(Optional.empty()).ifPresent(cache::switchTo);
+        localEndpoint = localEndpointSource.get();
         Deadline deadline = time.after(PROBE_TIMEOUT);
         ProbeTarget localTarget = localTarget();
         Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();

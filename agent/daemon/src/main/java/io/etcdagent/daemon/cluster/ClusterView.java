@@ -32,6 +32,7 @@ import java.util.stream.Stream;
  * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
  * @param otherClusters other clusters that are live at the addresses of current or former members
  * @param peerTlsFailures the peers to which the local member could not reconnect with the TLS files now on disk
+ * @param connectivity the findings from earlier checks
  */
 public record ClusterView(
         Optional<MemberList> members,
@@ -44,7 +45,8 @@ public record ClusterView(
         Optional<ClusterMismatch> clusterMismatch,
         DataLoss dataLoss,
         List<OtherCluster> otherClusters,
-        Map<Member, TlsFailure> peerTlsFailures) {
+        Map<Member, TlsFailure> peerTlsFailures,
+        Connectivity connectivity) {
 
     /** Returns a builder for a view that is initially empty. */
     public static Builder builder() {
@@ -63,7 +65,8 @@ public record ClusterView(
                 .clusterMismatch(clusterMismatch)
                 .dataLoss(dataLoss)
                 .otherClusters(otherClusters)
-                .peerTlsFailures(peerTlsFailures);
+                .peerTlsFailures(peerTlsFailures)
+                .connectivity(connectivity);
     }
 
     /** Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID. */
@@ -294,7 +297,12 @@ public record ClusterView(
                 .filter(this::isServing)
                 .toList();
     }
-    /** Returns the failure tolerance of the current member list. */
+    /** Returns whether the member repeatedly loses contact with the cluster. It may be healthy at the moment. */
+    public boolean isFlapping(Member member) {
+        return connectivity.flapping().containsKey(member.id());
+    }
+
+    /** Returns the failure tolerance of the current member list. Flapping members do not count as healthy. */
     public FailureTolerance failureTolerance() {
         return failureTolerance(members.map(MemberList::voters).orElse(List.of()));
     }
@@ -307,8 +315,9 @@ public record ClusterView(
     }
 
     private FailureTolerance failureTolerance(List<Member> voters) {
-        long healthyVoters =
-                voters.stream().filter(voter -> problems(voter).isEmpty()).count();
+        long healthyVoters = voters.stream()
+                .filter(voter -> problems(voter).isEmpty() && !isFlapping(voter))
+                .count();
         return FailureTolerance.of(voters.size(), (int) healthyVoters);
     }
 
@@ -430,6 +439,7 @@ public record ClusterView(
         private DataLoss dataLoss = DataLoss.NONE;
         private List<OtherCluster> otherClusters = List.of();
         private Map<Member, TlsFailure> peerTlsFailures = Map.of();
+        private Connectivity connectivity = Connectivity.STABLE;
 
         private Builder() {}
 
@@ -488,6 +498,11 @@ public record ClusterView(
             return this;
         }
 
+        public Builder connectivity(Connectivity connectivity) {
+            this.connectivity = connectivity;
+            return this;
+        }
+
         public ClusterView build() {
             return new ClusterView(
                     members,
@@ -500,7 +515,8 @@ public record ClusterView(
                     clusterMismatch,
                     dataLoss,
                     otherClusters,
-                    peerTlsFailures);
+                    peerTlsFailures,
+                    connectivity);
         }
     }
 }

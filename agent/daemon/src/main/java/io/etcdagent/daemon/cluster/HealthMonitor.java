@@ -67,9 +67,22 @@ public final class HealthMonitor implements AutoCloseable {
         /**
          * Returns the view with the additional findings.
          *
+         * @param unit the state of the unit before the probe, or empty if it could not be read
          * @param onDemand whether a caller is waiting for this check
          */
-        ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException;
+        ClusterView apply(ClusterView cluster, Optional<UnitState> unit, boolean onDemand) throws InterruptedException;
+    }
+
+    /** Receives the unit's state before the members are probed. Called only on the monitor thread. */
+    @FunctionalInterface
+    public interface UnitListener {
+
+        /**
+         * Handles the state.
+         *
+         * @param onDemand whether a caller is waiting for this check
+         */
+        void onUnitState(UnitState unit, boolean onDemand);
     }
 
     /** The purpose of a check, in ascending priority. */
@@ -141,6 +154,7 @@ public final class HealthMonitor implements AutoCloseable {
     private final List<Waiter> waiters = new ArrayList<>();
 
     private volatile List<FollowUp> followUps = List.of();
+    private volatile UnitListener unitListener = (state, onDemand) -> {};
     private volatile HealthObservation latest;
     private volatile HealthObservation latestFull;
 
@@ -169,6 +183,10 @@ public final class HealthMonitor implements AutoCloseable {
         this.loop = new Loop("health", this::runCheck, time);
         this.latest = unknownObservation("the first health check has not completed yet");
         this.latestFull = latest;
+    }
+
+    public void setUnitListener(UnitListener listener) {
+        unitListener = listener;
     }
 
     /** Starts the periodic checks, applying the follow-ups to each in the given order. */
@@ -328,13 +346,20 @@ public final class HealthMonitor implements AutoCloseable {
 
     private HealthObservation observe(Purpose purpose) throws InterruptedException {
         boolean forDecision = purpose == Purpose.DECISION;
-        boolean full = purpose != Purpose.ROUTINE || isFullCheckDue();
+        boolean onDemand = purpose != Purpose.ROUTINE;
         UnitStatus cached = forDecision ? null : lastUnitStatus;
         boolean queryUnit = cached == null || !cached.isCurrent();
         UnitStatus unitStatus = queryUnit ? readUnitStatus() : Objects.requireNonNull(cached);
+        unitStatus.state().ifPresent(state -> unitListener.onUnitState(state, onDemand));
+        // A new invocation may have started with different data.
+        boolean newInvocation = !unitStatus
+                .state()
+                .flatMap(UnitState::invocationId)
+                .equals(latestFull.unit().flatMap(UnitState::invocationId));
+        boolean full = onDemand || newInvocation || isFullCheckDue();
         ClusterView view = forDecision ? probe.observe() : full ? probe.observeForDisplay() : probe.observeRoutine();
         for (FollowUp followUp : followUps) {
-            view = followUp.apply(view, purpose != Purpose.ROUTINE);
+            view = followUp.apply(view, unitStatus.state(), onDemand);
         }
         HealthObservation observation = toObservation(unitStatus, view);
         if (full) {

@@ -117,6 +117,7 @@ public final class HealthReporter {
         list.members().stream()
                 .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
                 .forEach(member -> reasons.addAll(memberProblems(view, member)));
+        list.members().forEach(member -> reasons.addAll(connectivityProblems(view, member)));
         Map<Member, MemberStatus> statuses = view.statusByMember();
         addLeaderReasons(view, statuses, reasons);
         addAlarmReasons(view, statuses, reasons);
@@ -124,8 +125,10 @@ public final class HealthReporter {
                 .filter(Member::learner)
                 .forEach(member -> reasons.add(member.label()
                         + " is a learner that has not been promoted. Promote it with 'etcdctl member promote "
-                        + member.id().hex() + "', or remove it with: etcdctl member remove "
-                        + member.id().hex()));
+                        + member.id().hex() + "', or remove it "
+                        + (view.liveness(member) == Liveness.ALIVE
+                                ? "on its host with: etcd-agentctl leave"
+                                : "with: " + MemberAdvice.removeCommand(view, member))));
         Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
         if (versions.size() > 1) {
             reasons.add("Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
@@ -157,6 +160,15 @@ public final class HealthReporter {
                 .or(() -> TlsAdvice.forPeers(cluster))
                 .ifPresent(
                         advice -> reasons.addAll(List.of(advice.cause(), "Next: " + advice.remedy(node.unitName()))));
+        return reasons;
+    }
+
+    private static List<String> connectivityProblems(ClusterView view, Member member) {
+        List<String> reasons = new ArrayList<>();
+        MemberAdvice.describeFlapping(view, member).ifPresent(reasons::add);
+        MemberAdvice.flappingSteps(view, member).forEach(step -> reasons.add(step.text()));
+        MemberAdvice.describeAbsence(view, member).ifPresent(reasons::add);
+        MemberAdvice.absenceSteps(view, member).forEach(step -> reasons.add(step.text()));
         return reasons;
     }
 

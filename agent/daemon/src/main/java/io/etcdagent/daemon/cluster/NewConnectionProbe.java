@@ -32,7 +32,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Not thread-safe.
  */
-public final class NewConnectionProbe implements HealthMonitor.FollowUp {
+public final class NewConnectionProbe {
 
     private static final Logger log = LoggerFactory.getLogger(NewConnectionProbe.class);
 
@@ -77,7 +77,11 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
         this.time = time;
     }
 
-    @Override
+    /**
+     * Returns the view with the results of new connections.
+     *
+     * @param onDemand whether a caller is waiting for this check
+     */
     public ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException {
         long generation = peerTls.map(ClientTls::generation).orElse(0L);
         if (generation != peerGeneration) {

@@ -234,6 +234,10 @@ public final class RollbackDetector implements AutoCloseable {
                 Pattern.compile("newRaft ([0-9a-f]{1,16}) \\[peers: \\[[0-9a-f,]*], term: \\d+,"
                         + " commit: \\d+, applied: \\d+, lastindex: (\\d{1,20}), lastterm: (\\d{1,20})]");
 
+        private Mark toMark(String observedAt) {
+            return new Mark(lastTerm, lastIndex, observedAt);
+        }
+
         /** Parses the last startup line. All lines must be from the same invocation. */
         static Optional<RaftStart> findLast(List<String> lines) {
             return lines.stream()
@@ -299,6 +303,9 @@ public final class RollbackDetector implements AutoCloseable {
     private volatile PersistedState state;
 
     private volatile Map<MemberId, Mark> marks;
+
+    /** The latest invocation that {@link #recheckStartup} has checked. */
+    private volatile @Nullable String recheckedInvocationId;
 
     /**
      * Loads the persisted state. An unreadable file is moved aside with a warning.
@@ -449,6 +456,51 @@ public final class RollbackDetector implements AutoCloseable {
             }
         }
         return view.toBuilder().dataLoss(losses()).build();
+    }
+
+    /**
+     * Checks a new invocation for a rollback immediately, instead of at the detector's next run. Reads etcd's log only
+     * until the invocation has been checked. Thread-safe.
+     */
+    public ClusterView recheckStartup(ClusterView view, UnitState unitState) {
+        String currentInvocation = unitState.invocationId().orElse(null);
+        PersistedState current = state;
+        String viewClusterId =
+                view.members().map(list -> list.clusterId().hex()).orElse(null);
+        if (currentInvocation == null
+                || currentInvocation.equals(current.invocationId())
+                || currentInvocation.equals(recheckedInvocationId)
+                || !current.clusterId().equals(viewClusterId)
+                || view.clusterMismatch().isPresent()) {
+            return view;
+        }
+        // Without a quorum, the detector's thread holds the lock for seconds, so take it only to record a rollback.
+        RaftStart raftStart = readRaftStart(currentInvocation).orElse(null);
+        if (raftStart == null) {
+            return view;
+        }
+        recheckedInvocationId = currentInvocation;
+        if (!raftStart.toMark("").isMissingEntriesOf(current.localMark())) {
+            return view;
+        }
+        synchronized (this) {
+            if (clusterId.equals(viewClusterId)
+                    && raftStart.memberId().equals(localId)
+                    && !currentInvocation.equals(invocationId)) {
+                checkForRollback(raftStart, localMark);
+                save();
+            }
+        }
+        return view.toBuilder().dataLoss(losses()).build();
+    }
+
+    private Optional<RaftStart> readRaftStart(String currentInvocation) {
+        try {
+            return RaftStart.findLast(unit.invocationLog(currentInvocation, MAX_LOG_LINES));
+        } catch (UnitException e) {
+            log.debug("Cannot read the startup log of {}: {}", unit.name(), e.getMessage());
+            return Optional.empty();
+        }
     }
 
     /** Returns the losses detected by any agent. Does not require a quorum. Thread-safe. */
@@ -618,12 +670,14 @@ public final class RollbackDetector implements AutoCloseable {
 
     /** Records a rollback if the current invocation started with a log that ends before the given mark. */
     private void checkForRollback(Mark previousMark) {
-        if (startup == null || startup.raftStart().isEmpty()) {
-            return;
+        if (startup != null) {
+            startup.raftStart().ifPresent(raftStart -> checkForRollback(raftStart, previousMark));
         }
-        RaftStart raftStart = startup.raftStart().get();
+    }
+
+    private void checkForRollback(RaftStart raftStart, Mark previousMark) {
         MemberId id = raftStart.memberId();
-        Mark atStartup = new Mark(raftStart.lastTerm(), raftStart.lastIndex(), formatTime(time.now()));
+        Mark atStartup = raftStart.toMark(formatTime(time.now()));
         if (atStartup.isMissingEntriesOf(previousMark) && !rollbacks.containsKey(id)) {
             Loss loss = new Loss(id.hex(), memberName(id), previousMark, atStartup, host);
             log.error("{}. {}", loss.describeMemberLoss(), remedy(loss.memberName()));

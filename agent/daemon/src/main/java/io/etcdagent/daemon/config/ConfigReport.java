@@ -139,26 +139,6 @@ public record ConfigReport(
         return problems;
     }
 
-    /**
-     * Returns whether discovery must be repeated once etcd is running, as when the agent starts before etcd at boot.
-     */
-    public boolean isProvisional() {
-        return !values.isSet(Setting.ENDPOINT) && discoveryResult.isProvisional();
-    }
-
-    /**
-     * Returns whether a more recently discovered configuration has different connection settings, in which case the
-     * agent must restart.
-     */
-    public boolean isOutdatedBy(AgentConfig latestConfig) {
-        if (config.isEmpty()) {
-            return true;
-        }
-        AgentConfig current = config.get();
-        return !current.endpoint().equals(latestConfig.endpoint())
-                || !current.tls().equals(latestConfig.tls());
-    }
-
     /** Loads the TLS and password files as the agent would, and returns a copy with their problems added. */
     public ConfigReport withFileChecks() {
         Stream<ConfigProblem> fileProblems = config.stream()

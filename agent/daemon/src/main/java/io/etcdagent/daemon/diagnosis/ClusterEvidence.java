@@ -1,12 +1,17 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.OtherClusters.Conflict;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.TlsFailure;
+import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.BiFunction;
 
 /** Conditions on the cluster as a whole. The health report shows the same findings and advice. */
 final class ClusterEvidence {
@@ -28,6 +33,37 @@ final class ClusterEvidence {
 
     static ConditionResult lostWrites(Evidence evidence) {
         return ConditionResult.metIfPresent(evidence.cluster().dataLoss().cluster());
+    }
+
+    static ConditionResult memberFlapping(Evidence evidence) {
+        return describeMembers(evidence, MemberAdvice::describeFlapping);
+    }
+
+    static List<String> flappingRemedy(Evidence evidence) {
+        return collectSteps(evidence, MemberAdvice::flappingSteps);
+    }
+
+    static ConditionResult memberAbsent(Evidence evidence) {
+        return describeMembers(evidence, MemberAdvice::describeAbsence);
+    }
+
+    static List<String> absenceRemedy(Evidence evidence) {
+        return collectSteps(evidence, MemberAdvice::absenceSteps);
+    }
+
+    private static ConditionResult describeMembers(
+            Evidence evidence, BiFunction<ClusterView, Member, Optional<String>> describer) {
+        return ConditionResult.metIfPresent(evidence.members().stream()
+                .flatMap(member -> describer.apply(evidence.cluster(), member).stream())
+                .reduce((first, second) -> first + " " + second));
+    }
+
+    private static List<String> collectSteps(
+            Evidence evidence, BiFunction<ClusterView, Member, List<NextStep>> advisor) {
+        return evidence.members().stream()
+                .flatMap(member -> advisor.apply(evidence.cluster(), member).stream())
+                .map(NextStep::text)
+                .toList();
     }
 
     static ConditionResult staleCa(Evidence evidence) {

@@ -414,7 +414,7 @@ final class FailureCatalog {
                     .explain("A joining member compares the two, including members that were added but never started.")
                     .nextStep("Compare them: etcd-agentctl members; {settings}")
                     .nextStep(
-                            "List every member in the setting, or remove an obsolete member: {etcdctl} member remove ID")
+                            "List every member in the setting, or remove an obsolete member. On the host of a healthy member: etcd-agentctl remove MEMBER")
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
                     .logPatterns("PeerURLs: no match found for existing member")
@@ -423,7 +423,8 @@ final class FailureCatalog {
                     .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
                     .explain("A joining member resolves the host names and compares every URL.")
                     .nextStep("Compare them: {settings}; {etcdctl} member list")
-                    .nextStep("Correct the settings, or update the member: {etcdctl} member update ID --peer-urls=URL")
+                    .nextStep("Correct the settings. If another member has a new address, run on its host: "
+                            + PeerUrlChange.UPDATE_COMMAND)
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
                     .logPatterns("cannot fetch cluster info from peer urls")
@@ -586,6 +587,17 @@ final class FailureCatalog {
                     .nextStep("Preview the compaction and defragmentation: etcd-agentctl alarms clear --dry-run")
                     .nextStep("Clear the alarm: etcd-agentctl alarms clear")
                     .build("Do not raise the quota until you know what uses the space.", NOT_RECOMMENDED),
+            failure(DiagnosisId.MEMBER_ABSENT, DEGRADED)
+                    .provenBy(ClusterEvidence::memberAbsent)
+                    .describe("Another member has been down for a long time, which blocks restarts.")
+                    .nextStep("If its host is running, run there: etcd-agentctl diagnose")
+                    .nextStep(ClusterEvidence::absenceRemedy)
+                    .build("Do not remove a member that only needs to be started.", NOT_RECOMMENDED),
+            failure(DiagnosisId.MEMBER_FLAPPING, DEGRADED)
+                    .provenBy(ClusterEvidence::memberFlapping)
+                    .describe("A member repeatedly loses contact with the cluster although its process keeps running.")
+                    .nextStep(ClusterEvidence::flappingRemedy)
+                    .build("Do not stop another member until the connection is stable.", NOT_RECOMMENDED),
             failure(DiagnosisId.CLOCK_DRIFT, HINT)
                     .logPatterns("prober found high clock drift", "the clock difference against peer .* is too high")
                     .describe("The clocks of this host and a peer differ by more than 1 s.")
@@ -596,7 +608,7 @@ final class FailureCatalog {
                     .logPatterns(
                             "prober detected unhealthy status", "health check for peer [0-9a-f]+ could not connect")
                     .preconditions(Evidence::otherMemberNotServing)
-                    .unless(Evidence::noServingVoter)
+                    .unless(Evidence::noServingVoter, ClusterEvidence::memberAbsent)
                     .describe("etcd cannot reach another member.")
                     .nextStep("On that member's host: etcd-agentctl diagnose")
                     .build("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
@@ -606,7 +618,7 @@ final class FailureCatalog {
                     .logPatterns("sync duration of .*, expected less than")
                     .logPatterns("apply request took too long")
                     .logPatterns("took too long \\(.*\\) to execute")
-                    .unless(Evidence::noServingVoter)
+                    .unless(Evidence::noServingVoter, ClusterEvidence::memberFlapping)
                     .describe("The disk or CPU of this host is too slow for etcd.")
                     .nextStep("Check the disk load: iostat -x 1 5")
                     .nextStep("Move other workloads off this disk, or move etcd to a faster disk.")

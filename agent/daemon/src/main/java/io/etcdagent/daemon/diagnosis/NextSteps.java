@@ -159,7 +159,7 @@ final class NextSteps {
                 ? "Only one member can join at a time. Wait until " + member.label()
                         + " is a voter, or promote it: {etcdctl} member promote " + id
                 : "Only one member can join at a time. Unless " + member.label() + " at " + member.peerUrls()
-                        + " is being recovered now, remove it: {etcdctl} member remove " + id;
+                        + " is being recovered now, remove it: etcd-agentctl remove " + id;
     }
 
     static List<String> resolveUnstartedMembers(Evidence evidence) {
@@ -167,7 +167,7 @@ final class NextSteps {
                 .filter(member -> !member.isStarted())
                 .map(member -> evidence.hasLocalPeerUrl(member)
                         ? "To join this node as member " + member.id().hex() + ": " + RECOVER + " --dry-run"
-                        : "Start etcd at " + member.peerUrls() + ", or remove the member: {etcdctl} member remove "
+                        : "Start etcd at " + member.peerUrls() + ", or remove the member: etcd-agentctl remove "
                                 + member.id().hex())
                 .toList();
     }

@@ -59,11 +59,6 @@ public final class EtcdDiscovery {
         public static DiscoveryResult unknown(List<ConfigProblem> problems) {
             return new DiscoveryResult(Optional.empty(), Optional.empty(), false, problems);
         }
-
-        /** Returns whether a later discovery may be more complete once etcd is running. */
-        public boolean isProvisional() {
-            return !running && !problems.isEmpty();
-        }
     }
 
     /** Discovers the member that the unit runs or would run. */

@@ -21,6 +21,10 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
     /** The command that applies the change to the member list. */
     public static final String UPDATE_COMMAND = "etcd-agentctl update-peer-url";
 
+    /** Has no final period, because it ends with the command. */
+    public static final String REMEDY =
+            "If the setting is wrong, revert it. If the address has changed, run: " + UPDATE_COMMAND;
+
     private static final String SETTING = "initial-advertise-peer-urls";
     private static final Pattern IP_ADDRESS = Pattern.compile("[\\d.]+|\\[.*]");
 

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.gates;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -88,7 +89,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                                 + ", but etcd is configured to advertise " + joinUrls() + ".",
                         new NextStep(
                                 "Correct ETCD_INITIAL_ADVERTISE_PEER_URLS, or update the member",
-                                "etcdctl member update " + entry.id().hex() + " --peer-urls=URL"));
+                                "etcdctl member update " + entry.id().hex() + " --peer-urls=" + joinUrls()));
             }
         }
         if (lastKnownId.isPresent()) {
@@ -97,9 +98,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         return new Membership.Ambiguous(
                 "No member has the local peer URL " + joinUrls()
                         + ", and this agent has no record of a previous member.",
-                new NextStep(
-                        "To add this node to the cluster",
-                        "etcdctl member add " + name + " --learner --peer-urls=" + joinUrls()));
+                new NextStep("To add this node to the cluster", MemberAdvice.joinCommand(memberList.voters())));
     }
 
     /**

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.gates;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -10,6 +11,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * The members that must keep the cluster available while the local member is down.
@@ -52,6 +54,15 @@ record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView c
         return unhealthy.isEmpty()
                 ? GateMessages.CHECK_HEALTH
                 : GateMessages.runOn(unhealthy, "etcd-agentctl diagnose");
+    }
+
+    /** Returns the diagnosis step, followed by the steps for the voters whose host may be permanently gone. */
+    NextStep[] repairUnhealthyVoters() {
+        return Stream.concat(
+                        Stream.of(diagnoseUnhealthyVoters()),
+                        unhealthyVoters().stream()
+                                .flatMap(member -> MemberAdvice.absenceSteps(cluster, member).stream()))
+                .toArray(NextStep[]::new);
     }
 
     /**

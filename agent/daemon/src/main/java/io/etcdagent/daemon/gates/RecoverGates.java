@@ -269,7 +269,7 @@ public final class RecoverGates {
                     "Start this member with its own data if an intact copy exists.",
                     new NextStep("Otherwise, on the other member's host", "etcd-agentctl rebuild"));
         }
-        return fail(others.describeQuorum() + " " + others.describeUnhealthyVoters(), others.diagnoseUnhealthyVoters());
+        return fail(others.describeQuorum() + " " + others.describeUnhealthyVoters(), others.repairUnhealthyVoters());
     }
 
     /** etcd allows one learner at a time, and the new local member joins as a learner. */

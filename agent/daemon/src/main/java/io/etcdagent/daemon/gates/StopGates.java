@@ -18,6 +18,7 @@ import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
@@ -60,6 +61,7 @@ public final class StopGates {
             soft(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(StopGates::noLearnerJoining)),
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(StopGates::oneLeader)),
             soft(GateId.CAUGHT_UP, context -> context.evaluateOthers(StopGates::caughtUp)),
+            soft(GateId.STABLE_QUORUM, context -> context.evaluateOthers(StopGates::stableQuorum)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> lockAvailable(context.lock())),
             hard(GateId.SAME_MEMBER, context -> context.evaluateOthers(others -> sameMember(others, context))));
@@ -262,7 +264,7 @@ public final class StopGates {
                 .filter(member -> others.cluster().rolledBackMembers().containsKey(member.id()))
                 .toList();
         if (rolledBackVoters.isEmpty()) {
-            return fail(others.describeUnhealthyVoters(), others.diagnoseUnhealthyVoters());
+            return fail(others.describeUnhealthyVoters(), others.repairUnhealthyVoters());
         }
         return fail(
                 others.describeUnhealthyVoters()
@@ -332,7 +334,7 @@ public final class StopGates {
         return fail(
                 "Still joining or never started: " + labels(joiningMembers) + ".",
                 new NextStep("To promote the member once it has caught up", "etcdctl member promote " + id),
-                new NextStep("To remove it if it is not needed", "etcdctl member remove " + id));
+                new NextStep("If it is not needed, stop its etcd and run", "etcd-agentctl remove " + id));
     }
 
     static GateResult oneLeader(OtherMembers others) {
@@ -399,6 +401,23 @@ public final class StopGates {
         }
         GateResult result = fail(joinSentences(problems), AWAIT_CATCH_UP);
         return problems.size() == unreachableCount ? result.withCause(GateId.OTHERS_HEALTHY) : result;
+    }
+
+    /** Passes unless the quorum would depend on a flapping voter, which may be healthy at the moment. */
+    private static GateResult stableQuorum(OtherMembers others) {
+        ClusterView cluster = others.cluster();
+        List<Member> flapping =
+                others.voters().stream().filter(cluster::isFlapping).toList();
+        if (flapping.isEmpty()) {
+            return pass("No other voter is flapping.");
+        }
+        if (others.voters().size() - flapping.size() >= others.memberList().quorum()) {
+            return pass("The quorum does not depend on the flapping " + labels(flapping) + ".");
+        }
+        Member member = flapping.get(0);
+        return fail(
+                MemberAdvice.describeFlapping(cluster, member).orElseThrow() + " The quorum would depend on it.",
+                MemberAdvice.flappingSteps(cluster, member).toArray(NextStep[]::new));
     }
 
     /** Passes if no other member is down for maintenance. */

@@ -28,6 +28,7 @@ public enum ProblemType implements WireEnum {
     INTERNAL_ERROR(500, "Internal error"),
     BUSY(503, "Agent busy"),
     NOT_READY(503, "Node not ready"),
+    RESTARTING(503, "Agent restarting"),
     UNAVAILABLE(503, "etcd unavailable");
 
     private final int status;

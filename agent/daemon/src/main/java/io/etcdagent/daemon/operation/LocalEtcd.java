@@ -17,7 +17,7 @@ public final class LocalEtcd {
 
     private final EtcdUnit unit;
     private final EtcdConnections connections;
-    private final URI endpoint;
+    private final Supplier<URI> endpoint;
     private final Supplier<PreflightReport> preflight;
     private final Function<HealthObservation, DiagnosisReport> diagnosis;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
@@ -26,7 +26,7 @@ public final class LocalEtcd {
     public LocalEtcd(
             EtcdUnit unit,
             EtcdConnections connections,
-            URI endpoint,
+            Supplier<URI> endpoint,
             Supplier<PreflightReport> preflight,
             Function<HealthObservation, DiagnosisReport> diagnosis,
             Supplier<Optional<ConfiguredMember>> configuredMember,
@@ -45,11 +45,12 @@ public final class LocalEtcd {
     }
 
     public EtcdConnection connection() {
-        return connections.get(endpoint);
+        return connections.get(endpoint());
     }
 
+    /** Returns the current client URL, which may change when etcd is restarted. */
     public URI endpoint() {
-        return endpoint;
+        return endpoint.get();
     }
 
     /** Checks whether the next start of etcd is safe. Calls systemd and reads the data directory. */

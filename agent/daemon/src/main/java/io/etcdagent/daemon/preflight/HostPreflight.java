@@ -223,16 +223,7 @@ public final class HostPreflight implements Preflight {
         PeerUrlChange change =
                 PeerUrlChange.find(member.get(), nextStart.settings()).orElse(null);
         if (change != null) {
-            boolean inEffect = !change.isPossibleAlias()
-                    && nextStart
-                            .runningSettings()
-                            .flatMap(running -> PeerUrlChange.find(member.get(), running))
-                            .isPresent();
-            return List.of(new PreflightFinding(
-                    inEffect ? Kind.PEER_URL_OUTDATED : Kind.PEER_URL_MISMATCH,
-                    change.describe(),
-                    "If the setting is wrong, revert it. If the address has changed, run: "
-                            + PeerUrlChange.UPDATE_COMMAND));
+            return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), PeerUrlChange.REMEDY));
         }
         List<URI> listedUrls = member.get().peerUrls();
         // Only a change is reported, because NAT or a proxy may explain a constant difference.

@@ -34,10 +34,7 @@ public record PreflightFinding(Kind kind, String message, String remedy) {
         RELOAD_NEEDED(Severity.FATAL),
         INVALID_CERTIFICATE(Severity.FATAL),
         NO_DATABASE(Severity.FATAL),
-        /** After the next start, peers could no longer reach the member at its listed peer URLs. */
         PEER_URL_MISMATCH(Severity.FATAL),
-        /** Like {@link #PEER_URL_MISMATCH}, but the running etcd already uses the new URLs. */
-        PEER_URL_OUTDATED(Severity.FATAL),
         IGNORED_SETTINGS(Severity.WARNING),
         NOT_CHECKED(Severity.NOTE);
 

@@ -85,11 +85,7 @@ public final class PreflightMonitor implements AutoCloseable {
         // A member that serves from deleted files looks healthy, but its acknowledged writes are not durable.
         boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
                 && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
-        // A member that its peers cannot dial also looks healthy, because it still dials them. It cannot receive a
-        // snapshot, however, and cannot communicate with a second member in the same state.
-        boolean peerUrlOutdated =
-                blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.PEER_URL_OUTDATED);
-        CheckState state = servesWithoutData || peerUrlOutdated ? CheckState.CRITICAL : CheckState.WARNING;
+        CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
         return new CheckView(
                 PreflightReport.CHECK_ID,
                 blockers.isEmpty() ? CheckState.OK : state,

@@ -171,7 +171,7 @@ class NodeMonitorIT {
 
     private static NodeMonitor monitor(Sources sources, LongSupplier etcdPid) {
         return new NodeMonitor(
-                sources,
+                () -> sources,
                 new EtcdHttp(Optional.empty(), System::nanoTime),
                 () -> Observations.clusterView(1, Observations.voter(1, 9)),
                 etcdPid,

@@ -6,6 +6,7 @@ import static io.etcdagent.protocol.Verdict.HEALTHY;
 import static io.etcdagent.protocol.Verdict.UNAVAILABLE;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
@@ -15,6 +16,7 @@ import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ExternalChange;
 import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
@@ -26,6 +28,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -65,6 +68,11 @@ class HealthReporterTest {
         ClusterFixture onlyLearnerResponding = ClusterFixture.of(1).readFails(1).learner(2);
         return Stream.of(
                 degraded(threeMembers().unreachable(2), M2 + " is unreachable: refused."),
+                degraded(threeMembers().flapping(3), M3 + " is flapping"),
+                degraded(threeMembers().flapping(3), "ETCD_PRE_VOTE=true"),
+                degraded(threeMembers().absent(3), "etcd-agentctl remove m3"),
+                degraded(ClusterFixture.of(2).voter(3, "m2").absent(3), "--replace 8000000000000003"),
+                degraded(ClusterFixture.of(2).voter(3, "$(reboot)").absent(3), "etcd-agentctl remove 8000000000000003"),
                 degraded(threeMembers().readFails(2), M2 + " fails linearizable reads: timed out."),
                 degraded(threeMembers().rolledBack(2), M2 + " was rolled back."),
                 degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " was rolled back."),
@@ -115,6 +123,24 @@ class HealthReporterTest {
                         DEGRADED,
                         "The member list was last confirmed by a quorum 90 s ago."),
                 new Case(threeMembers().unreachable(1), DEGRADED, UNAVAILABLE, M1 + " is unreachable: refused."));
+    }
+
+    @Test
+    void failureTolerance_countsOnlyReliableVoters() {
+        assertEquals(
+                new FailureTolerance(1, 3, 3),
+                tolerance(threeMembers().learner(4).unreachable(4)));
+        assertEquals(
+                new FailureTolerance(0, 2, 2), tolerance(ClusterFixture.of(2).learner(3)));
+        assertEquals(new FailureTolerance(0, 4, 3), tolerance(threeMembers().unstarted(4, false)));
+        assertEquals(
+                new FailureTolerance(0, 5, 3),
+                tolerance(ClusterFixture.of(5).rolledBack(2).flapping(3)));
+        assertNull(tolerance(threeMembers().readFails(1).unreachable(2).unreachable(3)));
+    }
+
+    private @Nullable FailureTolerance tolerance(ClusterFixture fixture) {
+        return reporter.cluster(fixture.cluster(), AdditionalReasons.NONE).failureTolerance();
     }
 
     @ParameterizedTest

@@ -113,6 +113,11 @@ final class RollbackDetectorFixture implements AutoCloseable {
         return detector.recheck(observer.observe()).dataLoss();
     }
 
+    /** Like {@link #recheck}, for the startup of the current invocation. */
+    DataLoss recheckStartup() throws InterruptedException {
+        return detector.recheckStartup(observer.observe(), unitState()).dataLoss();
+    }
+
     Mark localMark() throws IOException, MalformedMessageException {
         PersistedState persisted = persistedState();
         return id().hex().equals(persisted.memberId()) ? persisted.localMark() : Mark.NONE;

@@ -21,6 +21,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -95,6 +96,30 @@ class RollbackDetectorIT {
                 }
             }
             assertTrue(writers.acknowledgedCount() >= rounds, "too few acknowledged writes");
+        }
+    }
+
+    @Test
+    void recheckStartup_olderData_reportsRollbackImmediately() throws Exception {
+        try (LocalCluster cluster = LocalCluster.plain(3)) {
+            createNodes(cluster);
+            RollbackDetectorFixture node = nodes.get(0);
+            DataDirectorySnapshot disk = new DataDirectorySnapshot(node.member().dataDirectory());
+            awaitMarkCurrent(node);
+            node.member().kill();
+            disk.save();
+            node.start();
+            Await.until("the member is healthy", TIMEOUT, () -> node.member().isHealthy());
+            assertEquals(DataLoss.NONE, node.recheckStartup());
+            write(node.member());
+            awaitMarkCurrent(node);
+            node.member().kill();
+            disk.restore();
+            node.start();
+            Await.until(
+                    "raft has logged its state", TIMEOUT, () -> node.raftStart().isPresent());
+
+            assertEquals(Set.of(node.id()), node.recheckStartup().members().keySet());
         }
     }
 

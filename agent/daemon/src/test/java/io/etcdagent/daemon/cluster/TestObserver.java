@@ -29,7 +29,7 @@ public final class TestObserver implements AutoCloseable {
         this.connections = connections;
         this.probe = new ClusterProbe(
                 connections,
-                member.clientUrl(),
+                member::clientUrl,
                 new MemberCache(stateDirectory, new SystemTime()),
                 executor,
                 new SystemTime(),

@@ -156,28 +156,6 @@ class ConfigReportTest {
     }
 
     @Test
-    void isProvisional_problemsWhileEtcdIsDown_returnsTrue() {
-        assertFalse(report().isProvisional());
-
-        discoveryResult = stoppedMember(ENDPOINT);
-        assertTrue(report().isProvisional());
-
-        environment.put("ETCD_AGENT_ENDPOINT", ENDPOINT);
-        assertFalse(report().isProvisional());
-    }
-
-    @Test
-    void isOutdatedBy_differentEndpoint_returnsTrue() {
-        AgentConfig currentConfig = report().config().orElseThrow();
-
-        discoveryResult = stoppedMember(ENDPOINT);
-        assertFalse(report().isOutdatedBy(currentConfig));
-
-        discoveryResult = stoppedMember("http://10.0.0.1:2379");
-        assertTrue(report().isOutdatedBy(currentConfig));
-    }
-
-    @Test
     void print_showsValuesSourcesAndProblems() {
         environment.clear();
         environment.put("ETCD_AGENT_REMOTE_OPERATE", "cn:a");

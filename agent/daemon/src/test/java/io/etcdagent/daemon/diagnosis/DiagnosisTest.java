@@ -452,18 +452,17 @@ final class DiagnosisTest {
 
     @Test
     void nextSteps_resolveRecoveryBlockersFirst() {
-        String removeCommand = "etcdctl member remove ";
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.alarm(2, "NOSPACE")),
-                removeCommand + ClusterFixture.id(1).hex(),
+                "ETCDCTL_ENDPOINTS=",
+                "etcdctl member remove " + ClusterFixture.id(1).hex(),
                 "alarms clear",
                 "ctl recover");
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.alarm(0, "CORRUPT")), "hashkv", "alarm disarm", "ctl recover");
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.unstarted(4, true)),
-                "ETCDCTL_ENDPOINTS=",
-                removeCommand + ClusterFixture.id(4).hex(),
+                "etcd-agentctl remove " + ClusterFixture.id(4).hex(),
                 "ctl recover");
     }
 

@@ -50,11 +50,7 @@ class ConfiguredMemberTest {
 
     @Test
     void findIn_conflictingEntries_returnsAmbiguous() {
-        assertAmbiguous(
-                "http://127.0.0.1:2380",
-                "etcdctl member add m1 --learner --peer-urls=http://127.0.0.1:2380",
-                M1_WITHOUT_ID,
-                MEMBER_2);
+        assertAmbiguous("http://127.0.0.1:2380", "etcd-agentctl join http://127.0.0.2:2379", M1_WITHOUT_ID, MEMBER_2);
         Member otherName = ClusterFixture.member(1, "m8", false);
         assertAmbiguous("m8 (8000000000000001)", "ETCD_NAME", M1, MEMBER_2, otherName);
         assertAmbiguous("is configured with the name m1", "ETCD_NAME", M1, MEMBER_2, otherName);

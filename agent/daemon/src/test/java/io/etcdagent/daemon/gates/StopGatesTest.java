@@ -15,6 +15,7 @@ import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -26,7 +27,7 @@ class StopGatesTest extends AbstractGatesTest {
 
     /** The gates that fail if the local member cannot be identified. */
     private static final String MEMBER_GATES = "cluster-reachable all-members-started others-healthy quorum-without-me"
-            + " no-learner-joining one-leader caught-up same-member";
+            + " no-learner-joining one-leader caught-up stable-quorum same-member";
 
     private static final String UNHEALTHY_GATES = "others-healthy quorum-without-me";
     private static final String UNREACHABLE_GATES = UNHEALTHY_GATES + " caught-up";
@@ -34,8 +35,9 @@ class StopGatesTest extends AbstractGatesTest {
     private static final Duration TEN_SECONDS = Duration.ofSeconds(10);
 
     StopGatesTest() {
-        super("unit-known cluster-reachable all-members-started others-healthy quorum-without-me no-alarm"
-                + " no-learner-joining one-leader caught-up no-other-disruption lock-available same-member");
+        super(
+                "unit-known cluster-reachable all-members-started others-healthy quorum-without-me no-alarm"
+                        + " no-learner-joining one-leader caught-up stable-quorum no-other-disruption lock-available same-member");
     }
 
     private static ClusterFixture threeMembers() {
@@ -155,6 +157,9 @@ class StopGatesTest extends AbstractGatesTest {
                 failing(oneOfFiveDown, "one of five down", "others-healthy caught-up"),
                 failing(ClusterFixture.of(5).unreachable(2).unreachable(3), "two of five down", UNREACHABLE_GATES),
                 passing(ClusterFixture.of(4), "four healthy voters"),
+                failing(threeMembers().flapping(3), "quorum depends on a flapping voter", "stable-quorum"),
+                passing(threeMembers().flapping(1), "local member flapping"),
+                passing(ClusterFixture.of(5).flapping(3), "one of five flapping"),
                 failing(ClusterFixture.of(4).unreachable(2), "one of four down", UNREACHABLE_GATES),
                 failing(
                         threeMembers().unreachable(2).learner(4).learner(5),
@@ -164,6 +169,26 @@ class StopGatesTest extends AbstractGatesTest {
                         threeMembers().unreachable(2).allowOutage(),
                         "one of three down, outage accepted",
                         UNREACHABLE_GATES));
+    }
+
+    @Test
+    void othersHealthy_voterAbsent_suggestsReplacementAndRemoval() {
+        assertEquals(
+                List.of("etcd-agentctl diagnose"), nextCommands(threeMembers().unreachable(3)));
+        assertEquals(
+                List.of(
+                        "etcd-agentctl diagnose",
+                        "etcd-agentctl join http://127.0.0.2:2379 --replace m3",
+                        "etcd-agentctl remove m3"),
+                nextCommands(threeMembers().absent(3)));
+    }
+
+    private static List<String> nextCommands(ClusterFixture cluster) {
+        return Gate.check(StopGates.GATES, cluster.stopContext(), Set.of()).stream()
+                .filter(gate -> gate.is(GateId.OTHERS_HEALTHY))
+                .flatMap(gate -> gate.next().stream())
+                .map(NextStep::command)
+                .toList();
     }
 
     private static Stream<GateCase> outageCases() {
@@ -245,11 +270,12 @@ class StopGatesTest extends AbstractGatesTest {
 
     @Test
     void check_allOverridden_onlySoftGatesPass() {
-        Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.NO_LEARNER_JOINING, GateId.CAUGHT_UP);
+        Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.NO_LEARNER_JOINING, GateId.CAUGHT_UP, GateId.STABLE_QUORUM);
         ClusterFixture allFailing = ClusterFixture.of(1)
                 .unit(Optional.empty())
                 .unstarted(2, true)
                 .unstarted(3, false)
+                .flapping(3)
                 .alarm(1, "NOSPACE")
                 .listAge(TEN_SECONDS)
                 .expectedMember(Optional.of(id(2)))

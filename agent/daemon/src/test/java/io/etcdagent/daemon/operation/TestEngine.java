@@ -53,7 +53,7 @@ public final class TestEngine {
         this.localEtcd = new LocalEtcd(
                 unit,
                 connections,
-                fixture.endpoint(),
+                fixture::endpoint,
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 observation -> {
                     throw new AssertionError("Unexpected diagnosis of " + observation);

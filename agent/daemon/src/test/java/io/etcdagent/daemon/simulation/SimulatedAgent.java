@@ -91,8 +91,8 @@ final class SimulatedAgent {
                 new ConfiguredMember(hostName, List.of(URI.create("http://" + hostName + ":2380")), Optional.empty());
         CoreConfig config = new CoreConfig(
                 KEYS,
-                endpoint,
-                Optional.of(member),
+                () -> endpoint,
+                () -> Optional.of(member),
                 BootstrapPeers.NONE,
                 HEALTH_INTERVAL,
                 VERIFY_TIMEOUT,

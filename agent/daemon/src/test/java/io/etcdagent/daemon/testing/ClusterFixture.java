@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.Connectivity;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.Alarm;
@@ -93,6 +94,8 @@ public final class ClusterFixture {
     private final MemberId leader;
     private final Map<MemberId, MemberState> members = new LinkedHashMap<>();
     private final Map<MemberId, String> rolledBack = new LinkedHashMap<>();
+    private final Map<MemberId, Connectivity.Flapping> flapping = new LinkedHashMap<>();
+    private final Map<MemberId, Duration> absent = new LinkedHashMap<>();
     private final List<Alarm> alarms = new ArrayList<>();
     private Optional<String> alarmsFailure = Optional.empty();
     private Optional<String> lostWrites = Optional.empty();
@@ -294,6 +297,18 @@ public final class ClusterFixture {
         return this;
     }
 
+    /** Marks the member as flapping without changing its status. */
+    public ClusterFixture flapping(int number) {
+        flapping.put(id(number), new Connectivity.Flapping(4, true));
+        return this;
+    }
+
+    /** Makes the member's host unreachable for an hour. */
+    public ClusterFixture absent(int number) {
+        absent.put(id(number), Duration.ofHours(1));
+        return unreachable(number, Liveness.UNKNOWN);
+    }
+
     public ClusterFixture lostWrites(String message) {
         lostWrites = Optional.of(message);
         return this;
@@ -404,6 +419,7 @@ public final class ClusterFixture {
                 .observedAtNanos(observedAt)
                 .clusterMismatch(clusterMismatch)
                 .dataLoss(new DataLoss(rolledBack, lostWrites))
+                .connectivity(new Connectivity(flapping, absent))
                 .build();
     }
 }

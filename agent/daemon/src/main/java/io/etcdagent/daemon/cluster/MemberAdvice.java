@@ -1,0 +1,108 @@
+package io.etcdagent.daemon.cluster;
+
+import io.etcdagent.daemon.cluster.Connectivity.Flapping;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.UrlHost;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
+
+/** The advice about flapping, absent and joining members, shared by the health report, the gates and the diagnosis. */
+public final class MemberAdvice {
+
+    /** Matches the hosts that do not lead to the member from another machine. */
+    private static final Pattern HOST_RELATIVE = Pattern.compile("localhost|127\\.0\\.0\\.1|0\\.0\\.0\\.0|\\[::1?]");
+
+    /** Matches the member names that are safe as a command argument. Names come from etcd and are untrusted. */
+    private static final Pattern PLAIN_NAME = Pattern.compile("\\w[\\w.-]*");
+
+    private MemberAdvice() {}
+
+    /** Returns a sentence about the member's outages, or empty if it is not flapping. */
+    public static Optional<String> describeFlapping(ClusterView cluster, Member member) {
+        return findFlapping(cluster, member)
+                .map(flapping -> member.label() + " is flapping: it lost contact with the cluster " + flapping.outages()
+                        + " times in the last " + FlapDetector.WINDOW.toMinutes() + " min"
+                        + (flapping.causesElections() ? ", which caused leader elections." : "."));
+    }
+
+    /**
+     * Returns the steps for a flapping member, or none for any other. Without pre-vote, which is the default only since
+     * etcd 3.5, a disconnected member raises its term and deposes the leader when it returns.
+     */
+    public static List<NextStep> flappingSteps(ClusterView cluster, Member member) {
+        Flapping flapping = findFlapping(cluster, member).orElse(null);
+        if (flapping == null) {
+            return List.of();
+        }
+        List<NextStep> steps = new ArrayList<>();
+        steps.add(new NextStep(
+                "Check the network link and the load on " + member.name(), "ip -s link; journalctl -k -n 50; uptime"));
+        if (flapping.causesElections()) {
+            steps.add(new NextStep(
+                    "To prevent the elections, enable pre-vote (ETCD_PRE_VOTE=true) on " + member.name()
+                            + ", then run there",
+                    "etcd-agentctl restart"));
+        }
+        return steps;
+    }
+
+    private static Optional<Flapping> findFlapping(ClusterView cluster, Member member) {
+        return Optional.ofNullable(cluster.connectivity().flapping().get(member.id()));
+    }
+
+    /** Returns a sentence about the member's long absence, or empty if it is not absent. */
+    public static Optional<String> describeAbsence(ClusterView cluster, Member member) {
+        return Optional.ofNullable(cluster.connectivity().absent().get(member.id()))
+                .map(duration -> member.label() + " has not responded for at least " + format(duration) + ".");
+    }
+
+    private static String format(Duration duration) {
+        return duration.toHours() < 2 ? duration.toMinutes() + " min" : duration.toHours() + " h";
+    }
+
+    /** Returns the commands that remove or replace a member that has been absent for long, or none for any other. */
+    public static List<NextStep> absenceSteps(ClusterView cluster, Member member) {
+        if (!cluster.connectivity().absent().containsKey(member.id())) {
+            return List.of();
+        }
+
+        return List.of(
+                new NextStep(
+                        "If the host of " + member.name() + " is permanently gone, replace it. On the new host",
+                        joinCommand(cluster.servingVoters()) + " --replace " + argument(cluster, member)),
+                new NextStep("To remove " + member.name() + " without a replacement", removeCommand(cluster, member)));
+    }
+
+    /** Returns the command that removes a member that does not respond. */
+    public static String removeCommand(ClusterView cluster, Member member) {
+        return "etcd-agentctl remove " + argument(cluster, member);
+    }
+
+    /** Returns the member's name if it is unique, or else its ID. */
+    private static String argument(ClusterView cluster, Member member) {
+        long namesakes = cluster.members().map(MemberList::members).orElse(List.of()).stream()
+                .filter(other -> other.name().equals(member.name()))
+                .count();
+        return namesakes == 1 && PLAIN_NAME.matcher(member.name()).matches()
+                ? member.name()
+                : member.id().hex();
+    }
+
+    /** Returns the command that joins a host through one of the given members. */
+    public static String joinCommand(List<Member> voters) {
+        return "etcd-agentctl join "
+                + voters.stream()
+                        .flatMap(voter -> voter.clientUrls().stream())
+                        .filter(url -> UrlHost.port(url) >= 0
+                                && !HOST_RELATIVE.matcher(UrlHost.of(url)).matches())
+                        .findFirst()
+                        .map(url -> ShellWords.quote(url.toString()))
+                        .orElse("ENDPOINT");
+    }
+}

@@ -1,0 +1,123 @@
+package io.etcdagent.daemon.config;
+
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.discovery.EtcdDiscovery.DiscoveryResult;
+import io.etcdagent.daemon.discovery.EtcdSettings;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.time.Time;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps the discovered part of the configuration up to date, so that the agent follows its member to a new address.
+ *
+ * <p>Discovery calls systemctl, so it is repeated only for a new etcd process and while etcd does not respond. It is
+ * never repeated for a process whose settings have been read: an edited config file describes the next start, not that
+ * process. Thread-safe.
+ */
+public final class ConfigTracker {
+
+    private static final Logger log = LoggerFactory.getLogger(ConfigTracker.class);
+
+    static final Duration DISCOVERY_INTERVAL = Duration.ofSeconds(10);
+
+    private static final long NO_CHECK_YET = -1;
+
+    private final AgentConfig initial;
+    private final Supplier<ConfigReport> loader;
+    private final Time time;
+
+    private volatile AgentConfig current;
+
+    // Guarded by this.
+    private long lastPid = NO_CHECK_YET;
+    private boolean readFromProcess;
+    private Deadline nextDiscovery;
+
+    /**
+     * Creates a tracker.
+     *
+     * @param loader repeats the discovery and applies the agent's explicit settings, which take precedence
+     */
+    public ConfigTracker(AgentConfig initial, Supplier<ConfigReport> loader, Time time) {
+        this.initial = initial;
+        this.loader = loader;
+        this.time = time;
+        this.current = initial;
+        this.nextDiscovery = time.after(Duration.ZERO);
+    }
+
+    /** Returns the latest configuration. Does not block. */
+    public AgentConfig current() {
+        return current;
+    }
+
+    /**
+     * Repeats the discovery if etcd's settings may have changed.
+     *
+     * @param pid the main process of the unit, or 0 if there is none
+     * @param responding whether the member responded to the last health check
+     * @param onDemand whether a caller is waiting for the result
+     */
+    public synchronized void update(long pid, boolean responding, boolean onDemand) {
+        boolean retry = !readFromProcess && (pid == 0 || !responding) && (onDemand || nextDiscovery.isExpired());
+        if (pid == lastPid && !retry) {
+            return;
+        }
+        ConfigReport report = loader.get();
+        lastPid = pid;
+        readFromProcess = pid != 0 && report.discoveryResult().running();
+        nextDiscovery = time.after(DISCOVERY_INTERVAL);
+        if (report.config().isEmpty() || !isReliable(report.discoveryResult())) {
+            return;
+        }
+        AgentConfig latest = report.config().get();
+        if (!latest.endpoint().equals(current.endpoint())) {
+            log.info("The endpoint of the local member changed from {} to {}", current.endpoint(), latest.endpoint());
+        }
+        current = latest;
+    }
+
+    /** The files of a unit are not enough if some are unreadable, or if a wrapper may add settings. */
+    private static boolean isReliable(DiscoveryResult result) {
+        EtcdSettings settings = result.member().map(LocalMember::settings).orElse(null);
+        if (settings == null) {
+            return false;
+        }
+        return result.running()
+                || (result.problems().stream().noneMatch(ConfigProblem::blocking)
+                        && settings.urls("listen-client-urls").certain()
+                        && settings.dataDirectory().certain());
+    }
+
+    /** Returns whether the agent needs other client TLS files than it had at startup. */
+    public boolean hasTlsChanged() {
+        return !current.tls().equals(initial.tls());
+    }
+
+    /** Returns whether the identity, the directories or the peer TLS files of the member differ from those at startup. */
+    public boolean hasMemberChanged() {
+        return !current.member()
+                .map(ConfigTracker::memberSettings)
+                .equals(initial.member().map(ConfigTracker::memberSettings));
+    }
+
+    private static List<Object> memberSettings(LocalMember member) {
+        EtcdSettings settings = member.settings();
+        Optional<String> token = settings.get("initial-cluster-token").map(SourcedValue::value);
+        return List.of(
+                settings.name().value(),
+                member.peerUrls(),
+                token,
+                settings.dataDirectory().value(),
+                settings.dataDirectory().certain(),
+                member.walDirectory(),
+                member.peerClientFiles());
+    }
+}

@@ -1,0 +1,58 @@
+package io.etcdagent.daemon.cluster;
+
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import java.time.Duration;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+
+class AbsenceTrackerTest {
+
+    private final AbsenceTracker tracker = new AbsenceTracker();
+    private boolean inMaintenance;
+
+    private Map<MemberId, Duration> update(int minute, ClusterFixture cluster) {
+        return tracker.update(
+                cluster.observedAt(Duration.ofMinutes(minute).toNanos()).cluster(), member -> inMaintenance);
+    }
+
+    private static ClusterFixture withHostDown() {
+        return ClusterFixture.of(3).unreachable(3, Liveness.UNKNOWN);
+    }
+
+    @Test
+    void update_hostDown_isReportedAfterMinimumAbsence() {
+        update(1, withHostDown());
+        assertEquals(Map.of(), update(15, withHostDown()));
+        assertEquals(Map.of(id(3), Duration.ofMinutes(15)), update(16, withHostDown()));
+    }
+
+    @Test
+    void update_signOfLife_restartsClock() {
+        update(0, withHostDown());
+        update(10, ClusterFixture.of(3).unreachable(3, Liveness.ALIVE));
+        assertEquals(Map.of(), update(20, withHostDown()));
+    }
+
+    @Test
+    void update_memberInMaintenance_isNotReported() {
+        inMaintenance = true;
+        update(0, withHostDown());
+        assertEquals(Map.of(), update(600, withHostDown()));
+    }
+
+    @Test
+    void update_timeWithoutQuorum_doesNotCount() {
+        update(0, withHostDown().readFails(1).unreachable(2));
+        assertEquals(Map.of(), update(60, withHostDown()));
+    }
+
+    @Test
+    void update_localMemberDown_isNotReported() {
+        update(0, ClusterFixture.withFailedLocalMember(3));
+        assertEquals(Map.of(), update(60, ClusterFixture.withFailedLocalMember(3)));
+    }
+}
