@@ -1151,7 +1151,8 @@ components:
          no-learner-joining, one-leader, caught-up, stable-quorum,
          no-other-disruption, lock-available, same-member, peer-tls, disk-space,
          next-start, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
-         settled, member-identified, member-dead, etcd-binary, data-directory, data-unusable, no-quorum, members-lost,
+         settled, member-identified, member-dead, etcd-binary, data-directory, data-unusable,
+         not-a-member, no-client-data, can-add-learner, unique-member, peer-connectivity, no-quorum, members-lost,
          data-source, intact-data, wal-applied, latest-data, confirmed, host-lost, remaining-quorum, peer-url,
          peer-listener, nospace-active, no-other-alarm,
          all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, no-other-rollout]
@@ -1330,9 +1331,10 @@ components:
           description: The soft gates to override. Requires a reason.
           items: { type: string, examples: [no-alarm, no-learner-joining, caught-up, stable-quorum, settled] }
         keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm, the number of past revisions to keep. Defaults to 0." }
-        cluster: { type: string, maxLength: 500, description: "Required for rebuild. The cluster name as reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default." }
+        cluster: { type: string, maxLength: 500, description: "Required for rebuild. The cluster name as reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default. For join, the targetCluster of a dry run: the join is refused if the endpoint leads to another cluster." }
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
+        endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
 
     BackupRequest:
       type: object
@@ -1456,6 +1458,7 @@ components:
         endedAt: { type: string, format: date-time }
         dbSize: { $ref: "#/components/schemas/DbSizeChange", description: Set after a successful defragmentation. }
         notice: { $ref: "#/components/schemas/Notice", description: "The structured form of the message, once the operation has ended." }
+        targetCluster: { type: string, description: The ID of the cluster that a join has found at its endpoint. }
         gates:
           type: array
           description: |

@@ -45,6 +45,13 @@ public enum GateId implements WireEnum {
     DATA_DIRECTORY,
     DATA_UNUSABLE,
 
+    // Before a join
+    NOT_A_MEMBER,
+    NO_CLIENT_DATA,
+    CAN_ADD_LEARNER,
+    UNIQUE_MEMBER,
+    PEER_CONNECTIVITY,
+
     // Before a rebuild
     NO_QUORUM,
     MEMBERS_LOST,

@@ -50,7 +50,7 @@ public enum OperationKind implements WireEnum {
 
     /** Returns whether the operation creates a new local member. The old member may be down and its ID unknown. */
     public boolean createsNewMember() {
-        return this == RECOVER || this == REBUILD;
+        return this == RECOVER || this == REBUILD || this == JOIN;
     }
 
     /** Returns whether the operation changes the local member's entry in the member list. The member may be down. */

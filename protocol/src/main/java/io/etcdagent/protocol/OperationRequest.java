@@ -16,9 +16,10 @@ import org.jspecify.annotations.Nullable;
  * @param allowOutage whether to accept an outage of a one- or two-member cluster
  * @param overrides the soft gates to override. Requires a reason
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
- * @param cluster the cluster name, which confirms a rebuild
+ * @param cluster the cluster name, which confirms a rebuild, or the hexadecimal ID of the only cluster that a join may join
  * @param backup the name or path of the backup to rebuild from. Defaults to the member's data
  * @param member the name or hexadecimal ID of the member to remove, or of the member that a join replaces
+ * @param endpoint the client URL of a voter of the cluster to join
  */
 @Json
 public record OperationRequest(
@@ -32,7 +33,8 @@ public record OperationRequest(
         @Nullable Long keepRevisions,
         @Nullable String cluster,
         @Nullable String backup,
-        @Nullable String member) {
+        @Nullable String member,
+        @Nullable String endpoint) {
 
     /** The hook that reboots the host. */
     public static final String REBOOT = "reboot";
@@ -94,6 +96,10 @@ public record OperationRequest(
         return copy(builder -> builder.member = value);
     }
 
+    public OperationRequest withEndpoint(@Nullable String value) {
+        return copy(builder -> builder.endpoint = value);
+    }
+
     private OperationRequest copy(Consumer<Builder> change) {
         Builder builder = Builder.from(this);
         change.accept(builder);
@@ -113,6 +119,7 @@ public record OperationRequest(
         private @Nullable String cluster;
         private @Nullable String backup;
         private @Nullable String member;
+        private @Nullable String endpoint;
 
         Builder(OperationKind kind) {
             this.kind = kind;
@@ -130,6 +137,7 @@ public record OperationRequest(
             builder.cluster = request.cluster;
             builder.backup = request.backup;
             builder.member = request.member;
+            builder.endpoint = request.endpoint;
             return builder;
         }
 
@@ -145,7 +153,8 @@ public record OperationRequest(
                     keepRevisions,
                     cluster,
                     backup,
-                    member);
+                    member,
+                    endpoint);
         }
     }
 }

@@ -13,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param gates the gates that failed or were overridden
  * @param dbSize the result of a successful defragmentation
  * @param notice the structured form of the message, once the operation has finished
+ * @param targetCluster the hexadecimal ID of the cluster that a join has found at its endpoint
  */
 @Json
 public record OperationView(
@@ -29,7 +30,8 @@ public record OperationView(
         @Nullable String endedAt,
         List<GateView> gates,
         @Nullable DbSizeChange dbSize,
-        @Nullable Notice notice) {
+        @Nullable Notice notice,
+        @Nullable String targetCluster) {
 
     /** The size of a member's database file before and after defragmentation. */
     @Json

@@ -36,9 +36,13 @@ final class FollowUpCommand {
         this.command = command;
     }
 
-    /** Copies a parsed command line, which must not have positional parameters. */
+    /** Copies a parsed command line. */
     static FollowUpCommand of(ParseResult parseResult) {
-        FollowUpCommand result = new FollowUpCommand(leafCommand(parseResult).qualifiedName());
+        String parameters = leafCommand(parseResult).positionalParameters().stream()
+                .flatMap(parameter -> parameter.originalStringValues().stream())
+                .map(value -> " " + ShellWords.quote(value))
+                .collect(Collectors.joining());
+        FollowUpCommand result = new FollowUpCommand(leafCommand(parseResult).qualifiedName() + parameters);
         for (ParseResult level = parseResult; level != null; level = level.subcommand()) {
             for (OptionSpec option : level.matchedOptionsSet()) {
                 if (option.arity().max() == 0) {

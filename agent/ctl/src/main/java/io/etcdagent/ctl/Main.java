@@ -111,6 +111,7 @@ public final class Main {
         commands.put("defragment", OperationCommands.DefragmentCommand::new);
         commands.put("recover", OperationCommands.RecoverCommand::new);
         commands.put("rebuild", OperationCommands.RebuildCommand::new);
+        commands.put("join", JoinCommand::new);
         commands.put("leave", MembershipCommands.LeaveCommand::new);
         commands.put("remove", MembershipCommands.RemoveCommand::new);
         commands.put("update-peer-url", MembershipCommands.UpdatePeerUrlCommand::new);

@@ -87,6 +87,16 @@ final class GoldenCluster implements AutoCloseable {
         return nodes.get(number - 1);
     }
 
+    /** Starts the agent of a new host, whose etcd bootstraps a cluster of its own. */
+    Node addHost() throws AgentException {
+        TestAgent agent = agents.addHost(Map.of());
+        agent.start();
+        agent.awaitResponding();
+        agent.awaitReady();
+        Node node = new Node(nodes.size() + 1, agent.client().health().node().memberId(), agent);
+        nodes.add(node);
+        return node;
+    }
     /** Returns the test's temporary directory, which appears as {@code /tmp} in transcripts. */
     Path directory() {
         return directory;

@@ -86,7 +86,8 @@ final class ResponseFixtures {
                 null,
                 List.of(gates),
                 null,
-                notice);
+                notice,
+                null);
     }
 
     static OperationEvent event(long sequence, OperationKind kind, OperationState state, Phase phase, String message) {

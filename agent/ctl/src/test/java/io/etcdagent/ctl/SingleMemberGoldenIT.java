@@ -15,11 +15,13 @@ import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FileTree;
 import io.etcdagent.testkit.LoopbackAddresses;
 import io.etcdagent.testkit.TestCertificates;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -121,6 +123,32 @@ final class SingleMemberGoldenIT {
                 cluster.transcript().add("etcd-1", CtlRun.start(node.agent().socket(), command));
             }
             cluster.verify();
+        }
+    }
+
+    @Test
+    @Tag("long")
+    void join_matchesGoldenFile() throws Exception {
+        try (GoldenCluster cluster = new GoldenCluster(1)) {
+            cluster.beginTranscript("join");
+            Node node = cluster.addHost();
+            String join = "join " + cluster.node(1).agent().endpoint();
+            cluster.run(node, "join etcd-1");
+            cluster.run(
+                    node, "join http://" + cluster.node(1).agent().endpoint().getHost() + ":2479 --yes");
+            cluster.run(node, join + " --replace etcd-9 --yes");
+            node.etcdctl().run("put", "/app/config", "v1");
+            Path databaseFile = node.agent().dataDirectory().resolve("member/snap/db");
+            Await.until(
+                    "the key is in the database file",
+                    TIMEOUT,
+                    () -> Files.readString(databaseFile, StandardCharsets.ISO_8859_1)
+                            .contains("/app/config"));
+            cluster.comment("A client has written to the etcd on the new host.");
+            cluster.run(node, join + " --yes");
+            cluster.run(node, join + " --override no-client-data --reason 'test data' --settle 0s", "y");
+            cluster.run(node, join + " --yes");
+            cluster.verify(text -> text.replaceAll("run \\S+ to copy", "run /usr/bin/etcd to copy"));
         }
     }
 

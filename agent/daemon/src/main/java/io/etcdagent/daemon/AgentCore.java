@@ -25,7 +25,9 @@ import io.etcdagent.daemon.operation.membership.LeaveProcedure;
 import io.etcdagent.daemon.operation.membership.MembershipServices;
 import io.etcdagent.daemon.operation.membership.RemoveProcedure;
 import io.etcdagent.daemon.operation.membership.UpdatePeerUrlProcedure;
+import io.etcdagent.daemon.operation.replace.JoinProcedure;
 import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.RebuildProcedure;
 import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
@@ -56,6 +58,7 @@ public final class AgentCore implements AutoCloseable {
             Function<HealthObservation, DiagnosisReport> diagnosis,
             MemberData memberData,
             StagingEtcd stagingEtcd,
+            PeerCheck peerCheck,
             RestoredData restoredData,
             OtherClusters otherClusters,
             Function<ClusterId, HighWater> highWater,
@@ -169,6 +172,25 @@ public final class AgentCore implements AutoCloseable {
                         new LeaveProcedure(membership, data.memberData()::directory, cluster::latestView),
                         new RemoveProcedure(membership),
                         new UpdatePeerUrlProcedure(membership),
+                        new JoinProcedure(
+                                localEtcd,
+                                observer,
+                                connections,
+                                coordination,
+                                lifecycle,
+                                gates,
+                                new JoinProcedure.Services(
+                                        etcd,
+                                        removal,
+                                        data.memberData(),
+                                        data.stagingEtcd(),
+                                        data.peerCheck(),
+                                        host.preflight(),
+                                        data.otherClusters(),
+                                        cluster::follow,
+                                        cluster::disruptionRecordOf,
+                                        config.keys(),
+                                        host.identity().host())),
                         new DefragmentProcedure(localEtcd, lifecycle, gates, data.storage()),
                         new NospaceProcedure(
                                 localEtcd,

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthReporter;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.coordination.AgentRegistry;
@@ -138,6 +139,26 @@ public final class ClusterServices {
     /** Returns the cluster as of the latest health check. Does not block. */
     public ClusterView latestView() {
         return health.latest().cluster();
+    }
+    /** Makes the agent follow the given cluster, or none. Blocks until the next health check has completed. */
+    void follow(Optional<PersistedMembers> members) {
+        probe.reset(members);
+        health.refreshOrUnknown();
+        sharedState.reconnect();
+    }
+
+    /** Returns the disruption record of a cluster that the agent may not be following. */
+    DisruptionRecord disruptionRecordOf(ClusterView cluster) {
+        List<EtcdConnection> connections = cluster.observations().stream()
+                .filter(observation ->
+                        observation.isHealthy() && !observation.member().learner())
+                .flatMap(observation -> observation.endpoint().stream())
+                .map(host.connections()::get)
+                .toList();
+        return new DisruptionRecord(
+                new EtcdFailover(() -> connections, COORDINATION_ATTEMPT_TIMEOUT, host.time()::nanos),
+                config.keys(),
+                CoreConfig.CALL_TIMEOUT);
     }
 
     /** Returns the identity of this node, or empty if the local member has never responded. */

@@ -26,6 +26,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
@@ -168,6 +169,7 @@ final class HostServices implements AgentCore.Extension {
                 diagnostics::diagnose,
                 new MemberData(dataDirectory(), state.directory()),
                 new StagingEtcd(() -> platform.readNextStart(config.unit()), config.member()),
+                new PeerCheck(config.member(), host.time()),
                 new RestoredData(config.member(), config.backups().directory(), platform.etcdSearchPath()),
                 otherClusters,
                 rollbacks::highWater,

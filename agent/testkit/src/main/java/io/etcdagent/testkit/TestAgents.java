@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /** A cluster of etcd members with one agent each, on a private range of loopback addresses. */
 public final class TestAgents implements AutoCloseable {
@@ -26,6 +27,7 @@ public final class TestAgents implements AutoCloseable {
     private final AgentsSetup setup;
     private final Optional<Links> links;
     private final List<TestAgent> agents = new ArrayList<>();
+    private final List<TestAgent> addedHosts = new ArrayList<>();
 
     private TestAgents(AgentsSetup setup) {
         this.setup = setup;
@@ -36,7 +38,8 @@ public final class TestAgents implements AutoCloseable {
     public static TestAgents start(AgentsSetup setup) {
         TestAgents cluster = new TestAgents(setup);
         try {
-            IntStream.rangeClosed(1, setup.size()).forEach(number -> cluster.agents.add(cluster.createAgent(number)));
+            IntStream.rangeClosed(1, setup.size())
+                    .forEach(number -> cluster.agents.add(cluster.createAgent(number, Map.of())));
             cluster.agents.forEach(TestAgent::start);
             cluster.agents.forEach(TestAgent::awaitResponding);
             cluster.awaitHealthy();
@@ -162,7 +165,25 @@ public final class TestAgents implements AutoCloseable {
         agent.awaitResponding();
     }
 
-    private TestAgent createAgent(int number) {
+    /**
+     * Creates the agent of another host without starting it. Its etcd bootstraps a cluster of its own, as it does after the installation of a package. The other methods ignore this agent, except for {@link #close}.
+     *
+     * @param etcdSettings environment variables that override etcd's defaults for this host
+     */
+    public TestAgent addHost(Map<String, String> etcdSettings) {
+        int number = agents.size() + addedHosts.size() + 1;
+        Map<String, String> settings = new HashMap<>(Map.of("ETCD_INITIAL_CLUSTER_TOKEN", "standalone"));
+        settings.putAll(etcdSettings);
+        String peerUrl = settings.getOrDefault(
+                "ETCD_INITIAL_ADVERTISE_PEER_URLS",
+                range.url("http", number, LoopbackAddresses.PEER_PORT).toString());
+        settings.put("ETCD_INITIAL_CLUSTER", settings.getOrDefault("ETCD_NAME", "node" + number) + "=" + peerUrl);
+        TestAgent agent = createAgent(number, settings);
+        addedHosts.add(agent);
+        return agent;
+    }
+
+    private TestAgent createAgent(int number, Map<String, String> hostSettings) {
         String name = "node" + number;
         Path nodeDirectory = FileTree.createDirectories(directory.resolve(name));
         URI clientUrl = range.url("http", number, LoopbackAddresses.CLIENT_PORT);
@@ -175,6 +196,7 @@ public final class TestAgents implements AutoCloseable {
                 new HashMap<>(Map.of("ETCD_HEARTBEAT_INTERVAL", "200", "ETCD_ELECTION_TIMEOUT", "2000"));
         etcdSettings.putAll(range.memberSettings("http", nodeDirectory, number, setup.size()));
         etcdSettings.putAll(setup.etcdSettings());
+        etcdSettings.putAll(hostSettings);
         etcdSettings.put("ETCD_ADVERTISE_CLIENT_URLS", advertisedUrl.toString());
         Path environmentFile = nodeDirectory.resolve("etcd.env");
         Path hosts = nodeDirectory.resolve("hosts");
@@ -256,9 +278,11 @@ public final class TestAgents implements AutoCloseable {
 
     @Override
     public void close() {
-        agents.forEach(TestAgent::shutDown);
-        agents.forEach(TestAgent::destroyEtcd);
-        agents.forEach(this::saveLogs);
+        List<TestAgent> hosts =
+                Stream.concat(agents.stream(), addedHosts.stream()).toList();
+        hosts.forEach(TestAgent::shutDown);
+        hosts.forEach(TestAgent::destroyEtcd);
+        hosts.forEach(this::saveLogs);
         links.ifPresent(Links::close);
         range.close();
         FileTree.delete(directory);

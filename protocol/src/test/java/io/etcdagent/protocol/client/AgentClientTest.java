@@ -108,6 +108,7 @@ class AgentClientTest {
                 null,
                 List.of(),
                 null,
+                null,
                 null);
     }
 

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Request;
@@ -34,6 +35,7 @@ final class RequestParser {
 
     private static final Pattern HOOK_NAME = Pattern.compile("[a-z0-9][a-z0-9._-]*");
     private static final Pattern IDEMPOTENCY_KEY = Pattern.compile("[\\x21-\\x7e]{1,128}");
+    private static final Pattern ENDPOINT = Pattern.compile("https?://[\\w.:\\[\\]-]{1,260}");
     private static final Pattern VERSION = Pattern.compile("v?[0-9]{1,6}([.][0-9]{1,6}){0,2}");
 
     private static final int MAX_FAILURE_BUDGET = 100;
@@ -57,10 +59,20 @@ final class RequestParser {
                 operation.keepRevisions() == null
                         || (operation.kind() == OperationKind.CLEAR_ALARM && operation.keepRevisions() >= 0),
                 "\"keepRevisions\" is only valid for clear-alarm and must not be negative.");
+        boolean isJoin = operation.kind() == OperationKind.JOIN;
         require(
-                operation.kind() == OperationKind.REBUILD
-                        || (operation.cluster() == null && operation.backup() == null),
-                "\"cluster\" and \"backup\" are only valid for rebuild.");
+                operation.kind() == OperationKind.REBUILD || operation.backup() == null,
+                "\"backup\" is only valid for rebuild.");
+        require(
+                operation.kind() == OperationKind.REBUILD || isJoin || operation.cluster() == null,
+                "\"cluster\" is only valid for rebuild and join.");
+        String endpoint = operation.endpoint();
+        require(isJoin == (endpoint != null), "\"endpoint\" is required for join, and only valid for join.");
+        require(
+                endpoint == null
+                        || (ENDPOINT.matcher(endpoint).matches()
+                                && EtcdSettings.parseUrl(endpoint).isPresent()),
+                "\"endpoint\" must be a client URL, such as https://10.0.0.1:2379.");
         require(
                 operation.member() == null
                         || operation.kind() == OperationKind.REMOVE

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.cluster;
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
@@ -45,7 +46,7 @@ import org.slf4j.LoggerFactory;
  * endpoint, regardless of the URLs it advertises. Responses from a different cluster than the cached one are reported
  * and otherwise ignored.
  *
- * <p>Not thread-safe, except for {@link #switchTo}.
+ * <p>Not thread-safe, except for {@link #switchTo} and {@link #reset}.
  */
 public final class ClusterProbe {
 
@@ -169,8 +170,8 @@ public final class ClusterProbe {
 
     private @Nullable ClusterView lastView;
 
-    /** The cluster to switch to at the next probe, if any. */
-    private final AtomicReference<Optional<MemberList>> pendingSwitch = new AtomicReference<>(Optional.empty());
+    /** The change of cluster to apply to the cache at the next probe, if any. */
+    private final AtomicReference<Optional<Runnable>> pendingSwitch = new AtomicReference<>(Optional.empty());
 
     /**
      * Creates a probe.
@@ -198,7 +199,12 @@ public final class ClusterProbe {
 
     /** Switches to the given cluster at the next probe, replacing the cached one. Thread-safe. */
     public void switchTo(MemberList members) {
-        pendingSwitch.set(Optional.of(members));
+        pendingSwitch.set(Optional.of(() -> cache.switchTo(members)));
+    }
+
+    /** Replaces the cached cluster and local member ID at the next probe, or forgets both if empty. Thread-safe. */
+    public void reset(Optional<PersistedMembers> members) {
+        pendingSwitch.set(Optional.of(() -> cache.reset(members)));
     }
 
     /** Probes all members and reads the alarms. Use this for decisions. */
@@ -255,7 +261,7 @@ public final class ClusterProbe {
     }
 
     private ClusterView probe(boolean withAlarms) throws InterruptedException {
-        pendingSwitch.getAndSet(Optional.empty()).ifPresent(cache::switchTo);
+        pendingSwitch.getAndSet(Optional.empty()).ifPresent(Runnable::run);
         localEndpoint = localEndpointSource.get();
         Deadline deadline = time.after(PROBE_TIMEOUT);
         ProbeTarget localTarget = localTarget();

@@ -138,7 +138,7 @@ public record ClusterView(
             return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
         }
 
-        MemberObservation withLiveness(Liveness newLiveness) {
+        public MemberObservation withLiveness(Liveness newLiveness) {
             return new MemberObservation(member, endpoint, status, readFailure, statusFailure, newLiveness, tlsFailure);
         }
     }

@@ -321,7 +321,11 @@ public final class HealthReporter {
         }
         MemberId local = view.localId().orElse(null);
         if (local == null) {
-            return List.of("The local etcd has not responded yet, so its member ID is unknown.");
+            String reason = "The local etcd has not responded yet, so its member ID is unknown.";
+            return List.of(
+                    view.members().isPresent()
+                            ? reason
+                            : reason + " To add a new host to a cluster, run: etcd-agentctl join ENDPOINT");
         }
         MemberList list = view.members().orElse(null);
         if (list == null) {

@@ -46,7 +46,15 @@ public final class MemberCache {
     public record PersistedMembers(
             String clusterId, @Nullable String localId, String confirmedAt, List<PersistedMember> members) {
 
-        private MemberList toMemberList() {
+        public static PersistedMembers of(MemberList list, Optional<MemberId> localId, Instant confirmedAt) {
+            return new PersistedMembers(
+                    list.clusterId().hex(),
+                    localId.map(MemberId::hex).orElse(null),
+                    confirmedAt.toString(),
+                    list.members().stream().map(PersistedMember::of).toList());
+        }
+
+        public MemberList toMemberList() {
             return new MemberList(
                     ClusterId.parse(clusterId),
                     members.stream().map(PersistedMember::toMember).toList());
@@ -162,6 +170,17 @@ public final class MemberCache {
         }
         updateList(newList);
     }
+    /** Like {@link #switchTo}, but also replaces the local member ID. If empty, the agent forgets its cluster. */
+    void reset(Optional<PersistedMembers> members) {
+        localId = members.map(PersistedMembers::localId).map(MemberId::parse).orElse(null);
+        if (members.isPresent()) {
+            switchTo(members.get().toMemberList());
+            write();
+        } else if (list != null) {
+            file.moveAside("cluster-" + list.clusterId().hex());
+            list = null;
+        }
+    }
 
     /** Caches the local member ID, which changes when the member is replaced. */
     void updateLocalId(MemberId id) {
@@ -186,11 +205,7 @@ public final class MemberCache {
         writtenAtNanos = time.nanos();
         Instant confirmedAt = time.now().minusNanos(writtenAtNanos - confirmedAtNanos);
         file.write(
-                new PersistedMembers(
-                        list.clusterId().hex(),
-                        localId == null ? null : localId.hex(),
-                        confirmedAt.toString(),
-                        list.members().stream().map(PersistedMember::of).toList()),
+                PersistedMembers.of(list, localId(), confirmedAt),
                 "After a restart, the agent may not find the other members.");
     }
 }

@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -82,6 +83,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     private final Time time;
     private final Loop loop;
     private final List<Listener> listeners = new CopyOnWriteArrayList<>();
+    private final AtomicBoolean reconnectRequested = new AtomicBoolean();
 
     // Guarded by this. Invariant: every cached value was read while the current watch was established, and the watch
     // has not reported a change to it since.
@@ -118,6 +120,11 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
 
     public void start() {
         loop.start();
+    }
+    /** Drops the cache and replaces the watch, which is necessary once the agent follows another cluster. */
+    public void reconnect() {
+        reconnectRequested.set(true);
+        invalidate(cacheKey -> true);
     }
 
     /**
@@ -183,6 +190,12 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
 
     /** Starts a watch if there is none, rotating through the members. */
     private void ensureWatch() {
+        EtcdConnection.Watch previousWatch = watch;
+        if (reconnectRequested.getAndSet(false) && previousWatch != null) {
+            previousWatch.close();
+            watchState = WatchState.DISCONNECTED;
+            invalidate(cacheKey -> true);
+        }
         List<EtcdConnection> members = members();
         if (watchState != WatchState.DISCONNECTED || members.isEmpty() || !nextWatchAttempt.isExpired()) {
             return;

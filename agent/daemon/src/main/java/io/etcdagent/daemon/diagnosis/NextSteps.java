@@ -51,7 +51,7 @@ final class NextSteps {
         return evidence.previouslyJoined().isMet()
                 ? "Check again: etcd-agentctl diagnose"
                 : "{data} contains no data. If this host was a member, replace it with '" + RECOVER
-                        + "'. Only if you intend to create a new cluster: systemctl start --no-block {unit}";
+                        + "'. If it is new, add it to a cluster with 'etcd-agentctl join ENDPOINT'. Only if you intend to create a new cluster: systemctl start --no-block {unit}";
     }
 
     /**
@@ -84,7 +84,9 @@ final class NextSteps {
         ClusterView cluster = evidence.cluster();
         MemberList list = cluster.members().orElse(null);
         if (list == null) {
-            return List.of("No member list is available. On the other members' hosts: etcd-agentctl diagnose");
+            return List.of(
+                    "No member list is available. On the other members' hosts: etcd-agentctl diagnose",
+                    "If this host is not a member yet, add it to a cluster: etcd-agentctl join ENDPOINT");
         }
         List<Member> otherMembers = list.members().stream()
                 .filter(member -> !evidence.isLocal(member))

@@ -122,7 +122,7 @@ public final class EtcdHttp {
      * Closes the socket after the timeout. SO_TIMEOUT is not enough: it restarts with every byte, so a trickling server
      * could block the caller indefinitely.
      */
-    private static void closeAfter(Duration timeout, Socket socket) {
+    static void closeAfter(Duration timeout, Socket socket) {
         CompletableFuture.delayedExecutor(timeout.toNanos(), TimeUnit.NANOSECONDS, Runnable::run)
                 .execute(() -> {
                     try {

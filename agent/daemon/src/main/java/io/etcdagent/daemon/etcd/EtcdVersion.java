@@ -33,6 +33,11 @@ public record EtcdVersion(int major, int minor, int patch) implements Comparable
         return digits == null ? 0 : Integer.parseInt(digits);
     }
 
+    /** Returns whether this version has learners. An older one adds a voter instead. */
+    public boolean supportsLearners() {
+        return compareTo(new EtcdVersion(3, 4, 0)) >= 0;
+    }
+
     @Override
     public int compareTo(EtcdVersion other) {
         return ORDER.compare(this, other);

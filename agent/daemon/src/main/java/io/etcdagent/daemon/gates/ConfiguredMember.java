@@ -52,8 +52,13 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                 || findIn(memberList.get()).entry().isPresent()) {
             return this;
         }
+        return new ConfiguredMember(name, peerUrls, Optional.of(fallbackId()));
+    }
+
+    /** Returns an ID that is derived from the peer URLs and belongs to no member. */
+    public MemberId fallbackId() {
         UUID hash = UUID.nameUUIDFromBytes(joinUrls().getBytes(StandardCharsets.UTF_8));
-        return new ConfiguredMember(name, peerUrls, Optional.of(new MemberId(hash.getMostSignificantBits())));
+        return new MemberId(hash.getMostSignificantBits());
     }
 
     /** Looks up this node by peer URL. The name and the last known ID must not contradict the result. */
@@ -118,7 +123,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
                 .filter(entry -> !entry.id().equals(respondingMember.id()));
     }
 
-    private boolean sharesPeerUrl(Member member) {
+    public boolean sharesPeerUrl(Member member) {
         return member.peerUrls().stream().anyMatch(peerUrls::contains);
     }
 

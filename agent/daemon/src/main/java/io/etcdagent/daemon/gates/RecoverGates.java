@@ -54,7 +54,7 @@ public final class RecoverGates {
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())),
-            hard(GateId.ETCD_BINARY, RecoverGates::etcdBinary),
+            hard(GateId.ETCD_BINARY, context -> etcdBinary(context.joinSupport(), manualSteps(context))),
             hard(GateId.DATA_DIRECTORY, context -> dataDirectory(context.data())),
             hard(GateId.DISK_SPACE, context -> diskSpace(context.data())),
             soft(GateId.DATA_UNUSABLE, context -> dataUnusable(context.cause())));
@@ -291,8 +291,7 @@ public final class RecoverGates {
     }
 
     /** Passes if the agent can run etcd itself. Otherwise lists the steps that replace the member manually. */
-    private static GateResult etcdBinary(RecoverContext context) {
-        JoinSupport support = context.joinSupport();
+    static GateResult etcdBinary(JoinSupport support, NextStep[] manualSteps) {
         if (support instanceof JoinSupport.Supported supported) {
             return pass("The agent can run " + supported.program() + " to copy the data from the other members.");
         }
@@ -300,7 +299,7 @@ public final class RecoverGates {
             return fail(
                     "The agent cannot run etcd to copy the data: " + unsupported.reason() + ".",
                     "Add the member manually, with the ETCDCTL_* variables set for a healthy member.",
-                    manualSteps(context));
+                    manualSteps);
         }
         if (support instanceof JoinSupport.Unknown unknown) {
             return fail("Cannot determine etcd's settings. " + unknown.reason() + ".", CHECK_CONFIG);
@@ -312,17 +311,21 @@ public final class RecoverGates {
                         "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent"));
     }
 
-    /** The settings are changed before the data is moved, so that etcd cannot bootstrap a new cluster in between. */
     private static NextStep[] manualSteps(RecoverContext context) {
         Optional<Member> entry = context.configuredMember()
                 .flatMap(member -> context.cluster()
                         .members()
                         .flatMap(list -> member.findIn(list).entry()));
-        String name = context.configuredMember().map(ConfiguredMember::name).orElse("NAME");
-        String peerUrls =
-                context.configuredMember().map(ConfiguredMember::joinUrls).orElse("URL");
+        return manualSteps(context.configuredMember(), entry, context.manualCommands());
+    }
+
+    /** The settings are changed before the data is moved, so that etcd cannot bootstrap a new cluster in between. */
+    static NextStep[] manualSteps(
+            Optional<ConfiguredMember> configuredMember, Optional<Member> entry, ManualCommands commands) {
+        String name = configuredMember.map(ConfiguredMember::name).orElse("NAME");
+        String peerUrls = configuredMember.map(ConfiguredMember::joinUrls).orElse("URL");
         List<NextStep> steps = new ArrayList<>();
-        steps.add(new NextStep("To stop etcd", context.manualCommands().stop()));
+        steps.add(new NextStep("To stop etcd", commands.stop()));
         entry.ifPresent(member -> steps.add(new NextStep(
                 "To remove the old member",
                 "etcdctl member remove " + member.id().hex())));
@@ -332,14 +335,14 @@ public final class RecoverGates {
                         + ShellWords.quote(peerUrls)));
         steps.add(new NextStep(
                 "Configure etcd with the printed ETCD_INITIAL_* values, move 'member' out of its data directory, then run",
-                "systemctl start --no-block " + context.manualCommands().unit()));
+                "systemctl start --no-block " + commands.unit()));
         steps.add(new NextStep(
                 "Once it has caught up, promote it by the ID that was printed", "etcdctl member promote ID"));
         return steps.toArray(NextStep[]::new);
     }
 
     /** Passes if the data can be moved aside. The agent never deletes data. */
-    private static GateResult dataDirectory(DataState data) {
+    static GateResult dataDirectory(DataState data) {
         if (data instanceof DataState.Immovable immovable) {
             return fail("The data cannot be moved aside: " + immovable.reason() + ".", immovable.remedy());
         }

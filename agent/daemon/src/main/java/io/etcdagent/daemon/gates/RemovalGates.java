@@ -143,7 +143,7 @@ public final class RemovalGates {
      * A host that is powered off looks exactly like one behind a network partition, so only the operator can tell them
      * apart. A member that never started has no data to lose.
      */
-    private static GateResult hostLost(OtherMembers others) {
+    static GateResult hostLost(OtherMembers others) {
         Member member = others.local().orElseThrow();
         if (!member.isStarted()) {
             return pass(member.label() + " has never started.");

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.RestartLock;
@@ -199,12 +200,14 @@ public final class GateCheck implements OperationGates {
     }
 
     private RecordState readRecordState(Predicate<Disruption> isOwned) {
+        return readRecordState(coordination.record(), isOwned);
+    }
+
+    /** Returns the state of the given disruption record, which may be that of another cluster. */
+    public static RecordState readRecordState(DisruptionRecord record, Predicate<Disruption> isOwned) {
         try {
-            Disruption disruption = coordination
-                    .record()
-                    .read()
-                    .map(StoredDisruption::disruption)
-                    .orElse(null);
+            Disruption disruption =
+                    record.read().map(StoredDisruption::disruption).orElse(null);
             if (disruption == null) {
                 return new RecordState.None();
             }

@@ -26,6 +26,7 @@ import org.jspecify.annotations.Nullable;
  * @param overrides the soft gates that the request overrides
  * @param hook the hook to run while etcd is down
  * @param replacement the plan of a recovery that is past its point of no return
+ * @param join the plan of a join
  * @param previous an unfinished operation that is restored if this one has no effect; only a recovery or a rebuild can
  *     start while another operation is unfinished
  * @param baseline the state before the stop, once it is recorded
@@ -49,6 +50,7 @@ public record OperationCheckpoint(
         String requestedBy,
         String startedAt,
         @Nullable ReplacementPlan replacement,
+        @Nullable JoinPlan join,
         @Nullable OperationCheckpoint previous,
         @Nullable Baseline baseline,
         @Nullable String holdDownReason,
@@ -103,6 +105,7 @@ public record OperationCheckpoint(
                 requestedBy,
                 startedAt,
                 /* replacement= */ null,
+                /* join= */ null,
                 /* previous= */ null,
                 /* baseline= */ null,
                 /* holdDownReason= */ null,
@@ -123,6 +126,10 @@ public record OperationCheckpoint(
 
     public OperationCheckpoint withReplacement(ReplacementPlan plan) {
         return withPrevious(null).copy(builder -> builder.replacement = plan);
+    }
+
+    public OperationCheckpoint withJoin(JoinPlan plan) {
+        return copy(builder -> builder.join = plan);
     }
 
     OperationCheckpoint withPrevious(@Nullable OperationCheckpoint unfinished) {
@@ -225,6 +232,7 @@ public record OperationCheckpoint(
         private Phase phase;
         private @Nullable String previousInvocationId;
         private @Nullable ReplacementPlan replacement;
+        private @Nullable JoinPlan join;
         private @Nullable OperationCheckpoint previous;
         private @Nullable Baseline baseline;
         private @Nullable String holdDownReason;
@@ -236,6 +244,7 @@ public record OperationCheckpoint(
             this.phase = source.phase;
             this.previousInvocationId = source.previousInvocationId;
             this.replacement = source.replacement;
+            this.join = source.join;
             this.previous = source.previous;
             this.baseline = source.baseline;
             this.holdDownReason = source.holdDownReason;
@@ -259,6 +268,7 @@ public record OperationCheckpoint(
                     source.requestedBy,
                     source.startedAt,
                     replacement,
+                    join,
                     previous,
                     baseline,
                     holdDownReason,

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Heartbeat;
@@ -16,6 +17,7 @@ import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -50,6 +52,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     private List<String> awaitedGates = List.of();
     private Deadline nextWaitingReport;
     private boolean skipped;
+    private @Nullable String targetCluster;
 
     /**
      * Publishes the first event of a new operation.
@@ -76,6 +79,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 null,
                 List.of(),
                 null,
+                null,
                 null);
         publish();
     }
@@ -89,6 +93,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         this.events.addAll(savedEvents);
         this.previousElapsedMillis = events.getLast().elapsedMillis();
         this.view = events.getLast().operation();
+        this.targetCluster = view.targetCluster();
     }
 
     /** Audits the outcome of an asynchronous request. */
@@ -139,6 +144,10 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     /** Records a heartbeat without publishing an event. */
     public void recordHeartbeat() {
         heartbeat.recordProgress();
+    }
+    /** Sets the cluster that a join has found. It is published with the next event. */
+    public synchronized void setTargetCluster(ClusterId cluster) {
+        targetCluster = cluster.hex();
     }
 
     public void enterPhase(Phase phase, String message) {
@@ -195,7 +204,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 running ? null : time.timestamp(),
                 status.gates(),
                 status.space(),
-                running ? null : status.notice());
+                running ? null : status.notice(),
+                targetCluster);
         publish();
     }
 

@@ -383,16 +383,25 @@ public final class OperationRun {
     }
 
     /**
-     * Loads the disruption record of the local member. The record of another operation is left unchanged until
+     * Loads the disruption record of the local member, or of the dead member that a join replaces. The record of another operation is left unchanged until
      * {@link #takeOverRecord}, so that it survives if this operation is aborted first.
      */
     public Optional<Disruption> findRecord() throws CoordinationException {
         record = disruptionRecord
                 .read()
                 .filter(stored ->
-                        isOwned(stored) || stored.disruption().memberId().equals(checkpoint.memberId()))
+                        isOwned(stored) || isReplacedMember(stored.disruption().memberId()))
                 .orElse(null);
         return Optional.ofNullable(record).map(StoredDisruption::disruption);
+    }
+
+    private boolean isReplacedMember(String memberId) {
+        JoinPlan join = checkpoint.join();
+        return join == null
+                ? memberId.equals(checkpoint.memberId())
+                : join.deadMember()
+                        .filter(member -> member.id().equals(memberId))
+                        .isPresent();
     }
 
     public void takeOverRecord() throws CoordinationException {
@@ -443,6 +452,11 @@ public final class OperationRun {
         return checkpoint.baselineOrNone().unitDown()
                 || (previous != null && previous.keepsMemberDown())
                 || (record != null && record.disruption().isKeepingMemberDown());
+    }
+
+    /** Returns whether the unit was down when the latest phase before the stop began. */
+    public boolean wasUnitDown() {
+        return checkpoint.baselineOrNone().unitDown();
     }
 
     /** An operation owns the record that it wrote. A start also owns any record of the local member. */

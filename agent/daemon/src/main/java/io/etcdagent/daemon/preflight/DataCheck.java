@@ -79,7 +79,7 @@ final class DataCheck {
                 new DataDirectory(nextStart.settings().dataDirectory().value(), Optional.of(configuredWal));
         Optional<String> blockReason = data.startBlockReason();
         if (blockReason.isPresent()) {
-            return List.of(startBlocked(data, blockReason.get()));
+            return List.of(startBlocked(data, blockReason.get(), cluster));
         }
         if (!nextStart.isComplete()) {
             return checkBehindWrapper(nextStart, cluster, runningWal.orElse(configuredWal));
@@ -108,11 +108,15 @@ final class DataCheck {
         return findings;
     }
 
-    private static PreflightFinding startBlocked(DataDirectory data, String reason) {
+    private static PreflightFinding startBlocked(DataDirectory data, String reason, ClusterView cluster) {
+        boolean hasPeers = members(cluster)
+                .anyMatch(member -> !member.id().equals(cluster.localId().orElse(null)));
         return new PreflightFinding(
                 Kind.START_BLOCKED,
                 "The agent has blocked etcd from starting by creating " + data.barrierPath() + ". " + reason,
-                "To make this host a member again, run: etcd-agentctl recover");
+                hasPeers
+                        ? "To make this host a member again, run: etcd-agentctl recover"
+                        : "To add this host to a cluster, run: etcd-agentctl join ENDPOINT");
     }
 
     private List<PreflightFinding> checkBehindWrapper(NextStart nextStart, ClusterView cluster, Path expectedWal)
@@ -250,6 +254,24 @@ final class DataCheck {
         } catch (IOException | CorruptionException e) {
             log.debug("Cannot read the cluster version from the database file: {}", e.toString());
             return Optional.empty();
+        }
+    }
+
+    /** Returns whether the local data is known to be from another cluster than the given one. */
+    static boolean belongsToOtherCluster(EtcdSettings settings, ClusterView cluster) {
+        try {
+            Optional<ClusterId> owner = new DataDirectory(
+                            settings.dataDirectory().value(),
+                            Optional.of(settings.walDirectory().value()))
+                    .readMetadata()
+                    .map(metadata -> new ClusterId(metadata.clusterId()));
+            return owner.isPresent()
+                    && cluster.members()
+                            .filter(list -> !list.clusterId().equals(owner.get()))
+                            .isPresent();
+        } catch (IOException e) {
+            log.debug("Cannot read the metadata of the WAL: {}", e.toString());
+            return false;
         }
     }
 

@@ -352,6 +352,8 @@ public final class HostPreflight implements Preflight {
     /** Returns the stored cluster version or, for a member without data, the oldest running version. */
     private static Optional<EtcdVersion> clusterVersion(NextStart nextStart, ClusterView cluster) {
         return DataCheck.storedClusterVersion(nextStart.settings())
+                // The data of another cluster is moved aside before this node joins.
+                .filter(stored -> !DataCheck.belongsToOtherCluster(nextStart.settings(), cluster))
                 // A new cluster reports 3.0 until its members have agreed on a version.
                 .filter(stored -> stored.minor() > 0)
                 .or(() -> cluster.statuses()

@@ -154,6 +154,7 @@ public final class Samples {
                 null,
                 List.of(gates),
                 null,
+                null,
                 null);
     }
 

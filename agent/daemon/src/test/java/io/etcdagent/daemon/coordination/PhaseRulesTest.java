@@ -20,8 +20,12 @@ class PhaseRulesTest {
             EnumSet.of(OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM, OperationKind.REMOVE);
     private static final Set<OperationKind> EXPLICIT_START_KINDS =
             EnumSet.of(OperationKind.STOP, OperationKind.REBOOT_LOCK);
-    private static final Set<OperationKind> REPLACEMENT_KINDS =
-            EnumSet.of(OperationKind.LEAVE, OperationKind.REMOVE, OperationKind.RECOVER, OperationKind.REBUILD);
+    private static final Set<OperationKind> REPLACEMENT_KINDS = EnumSet.of(
+            OperationKind.LEAVE,
+            OperationKind.REMOVE,
+            OperationKind.RECOVER,
+            OperationKind.REBUILD,
+            OperationKind.JOIN);
 
     /**
      * The columns give the expected results of mayHaveAffectedEtcd (for operations that leave etcd running),

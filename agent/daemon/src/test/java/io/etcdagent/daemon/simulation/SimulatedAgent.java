@@ -25,6 +25,7 @@ import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.rollout.EndedRollouts;
 import io.etcdagent.daemon.rollout.Rollouts;
@@ -135,6 +136,7 @@ final class SimulatedAgent {
                 diagnostics::diagnose,
                 new MemberData(Optional.empty(), NO_DIRECTORY),
                 FakeStagingEtcd.UNAVAILABLE,
+                new PeerCheck(Optional.empty(), host.time()),
                 new RestoredData(Optional.empty(), NO_DIRECTORY, List.of()),
                 new OtherClusters(
                         host.connections(),

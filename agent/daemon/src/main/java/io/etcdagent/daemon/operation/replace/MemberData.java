@@ -58,6 +58,15 @@ public class MemberData {
      * * @param maxDbSize the size of the largest database file of the other members, in bytes
      */
     public DataState check(long maxDbSize) {
+        return check(maxDbSize, maxDbSize, "After fixing this, run: etcd-agentctl recover --dry-run");
+    }
+
+    /** Like {@link #check(long)}, for a join, which takes no snapshot. */
+    DataState checkWithoutSnapshot(long maxDbSize) {
+        return check(maxDbSize, 0, "After fixing this, repeat the command.");
+    }
+
+    private DataState check(long maxDbSize, long snapshotBytes, String remedy) {
         if (directory.isEmpty()) {
             return new DataState.Immovable(
                     UNKNOWN_DIRECTORY, "To see the detected settings, run: etcd-agent --check-config");
@@ -67,8 +76,7 @@ public class MemberData {
             directory.get().checkReplaceable();
             paths = directory.get().findData();
         } catch (IOException e) {
-            return new DataState.Immovable(
-                    String.valueOf(e.getMessage()), "After fixing this, run: etcd-agentctl recover --dry-run");
+            return new DataState.Immovable(String.valueOf(e.getMessage()), remedy);
         }
         try {
             long snapshotFree = Files.getFileStore(stateDirectory).getUsableSpace();
@@ -76,8 +84,9 @@ public class MemberData {
             // Volumes in the same storage pool are different devices but share their free space.
             boolean sharedStorage = directory.get().isOnSameDevice(stateDirectory) || snapshotFree == dataFree;
             // Add 25% because the database keeps growing during the recovery.
-            long requiredBytes = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (sharedStorage ? maxDbSize : 0);
-            return new DataState.Movable(paths, dataFree, requiredBytes, snapshotFree, maxDbSize + (MARGIN_BYTES >> 4));
+            long requiredBytes = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (sharedStorage ? snapshotBytes : 0);
+            return new DataState.Movable(
+                    paths, dataFree, requiredBytes, snapshotFree, snapshotBytes + (MARGIN_BYTES >> 4));
         } catch (IOException e) {
             return new DataState.Immovable(
                     "cannot determine the free disk space: " + e, "To check the disks, run: df -h");

@@ -87,7 +87,7 @@ final class MemberReplacement {
             "etcdctl --command-timeout=10m endpoint hashkv --cluster");
 
     /** Thrown to end the current attempt. The engine resumes the recovery later. */
-    private static final class RetryLaterException extends Exception {
+    static final class RetryLaterException extends Exception {
 
         private static final long serialVersionUID = 1;
 
@@ -98,6 +98,27 @@ final class MemberReplacement {
         RetryLaterException(String action, Exception cause) {
             super(action + ": " + cause.getMessage(), cause);
         }
+    }
+
+    /** The steps in which a join differs from a recovery. */
+    interface Extension {
+
+        /** Called once the learner has been added, while no etcd is running on this host. */
+        void beforeBootstrap() throws RetryLaterException, InterruptedException;
+
+        /** Returns the result of a failed attempt, which may be undone instead of being retried. */
+        OperationResult handleFailure(String cause) throws InterruptedException;
+
+        /** Returns what the new member has achieved, as a sentence without its final period. */
+        String describeOutcome();
+
+        /**
+         * Called once the new member is healthy, while the disruption record still exists. Must be idempotent.
+         *
+         * @param dataMatches whether the new member's data is known to match that of another member
+         * @return the result to report
+         */
+        OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException;
     }
 
     /** An idempotent change to the cluster. */
@@ -113,6 +134,7 @@ final class MemberReplacement {
     private final EtcdFailover etcd;
     private final MemberData memberData;
     private final StagingEtcd stagingEtcd;
+    private final Optional<Extension> extension;
 
     private volatile boolean awaitingAcknowledgement;
     private volatile boolean acknowledged;
@@ -128,6 +150,19 @@ final class MemberReplacement {
             EtcdFailover etcd,
             MemberData memberData,
             StagingEtcd stagingEtcd) {
+        this(run, localEtcd, observer, connections, lifecycle, etcd, memberData, stagingEtcd, Optional.empty());
+    }
+
+    MemberReplacement(
+            OperationRun run,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            MemberLifecycle lifecycle,
+            EtcdFailover etcd,
+            MemberData memberData,
+            StagingEtcd stagingEtcd,
+            Optional<Extension> extension) {
         this.run = run;
         this.localEtcd = localEtcd;
         this.observer = observer;
@@ -136,13 +171,18 @@ final class MemberReplacement {
         this.etcd = etcd;
         this.memberData = memberData;
         this.stagingEtcd = stagingEtcd;
+        this.extension = extension;
     }
 
     /** Starts the replacement. This is the point of no return. */
     OperationResult start(ReplacementPlan plan) throws InterruptedException {
         setPlan(plan);
         try {
-            run.advanceDurably(Phase.REMOVE, "removing the dead member from the cluster");
+            run.advanceDurably(
+                    Phase.REMOVE,
+                    extension.isPresent() && plan.removed().isEmpty()
+                            ? "stopping etcd and blocking its start"
+                            : "removing the dead member from the cluster");
             run.takeOverRecord();
         } catch (OperationStoreException | CoordinationException e) {
             // The write may have succeeded despite the error. Otherwise crash recovery finds nothing to undo.
@@ -161,7 +201,10 @@ final class MemberReplacement {
                 run.timerRenewal().arm();
                 List<Member> downVoters = replaceData(memberData.directory());
                 if (!downVoters.isEmpty()) {
-                    return suspend(downVoters);
+                    return extension.isPresent()
+                            ? handleFailure(
+                                    "etcd refuses to add a member while a voter is down: " + labels(downVoters) + ".")
+                            : suspend(downVoters);
                 }
             }
             if (isBefore(Phase.VERIFY)) {
@@ -175,10 +218,14 @@ final class MemberReplacement {
             }
             return verify();
         } catch (RetryLaterException e) {
-            return unfinishedResult(String.valueOf(e.getMessage()));
+            return handleFailure(String.valueOf(e.getMessage()));
         } catch (IOException e) {
-            return unfinishedResult("Cannot replace the data: " + RestoredData.describe(e));
+            return handleFailure("Cannot replace the data: " + RestoredData.describe(e));
         }
+    }
+
+    private OperationResult handleFailure(String cause) throws InterruptedException {
+        return extension.isPresent() ? extension.get().handleFailure(cause) : unfinishedResult(cause);
     }
 
     /**
@@ -200,6 +247,9 @@ final class MemberReplacement {
             List<Member> downVoters = addNewMember(data);
             if (!downVoters.isEmpty()) {
                 return downVoters;
+            }
+            if (extension.isPresent()) {
+                extension.get().beforeBootstrap();
             }
             bootstrap(data, initialCluster);
             advanceDurably(Phase.MOVE_ASIDE, "installing the new data");
@@ -231,8 +281,8 @@ final class MemberReplacement {
         return PHASES.indexOf(run.checkpoint().phase()) < PHASES.indexOf(phase);
     }
 
-    private static OperationResult unfinishedResult(String cause) {
-        return OperationResult.unfinished(Notice.of("Recovery is not finished.")
+    OperationResult unfinishedResult(String cause) {
+        return OperationResult.unfinished(Notice.of(run.checkpoint().kind().displayName() + " is not finished.")
                 .withDetail(cause)
                 .withDetail("Other restarts are blocked while the agent retries.")
                 .withNext("To follow the progress", "etcd-agentctl status"));
@@ -365,6 +415,11 @@ final class MemberReplacement {
                             + " has this node's peer URL, but its data is not on this host. Restore its data or remove that member.");
         }
         run.reportProgress("removing the learner " + member.id().hex() + " of an interrupted attempt");
+        removeLearner(member);
+    }
+
+    /** Removes the learner that was added for this node. */
+    void removeLearner(Member member) throws RetryLaterException, InterruptedException {
         retry("remove the learner", () -> {
             if (awaitContext().cluster().find(member.id()).isPresent()) {
                 removeMember(member.id());
@@ -387,8 +442,12 @@ final class MemberReplacement {
         return OperationResult.unfinished(describeSuspension(run.id(), downVoters));
     }
 
+    private static String labels(List<Member> members) {
+        return members.stream().map(Member::label).collect(Collectors.joining(", "));
+    }
+
     static Notice describeSuspension(String operationId, List<Member> downVoters) {
-        String labels = downVoters.stream().map(Member::label).collect(Collectors.joining(", "));
+        String labels = labels(downVoters);
         return Notice.of("Recovery " + operationId + " is suspended while another voter is down: " + labels + ".")
                 .withDetail("The dead member was removed, but etcd refuses to add the new one.")
                 .withDetail("The agent resumes the recovery once all other voters are healthy or removed.")
@@ -545,7 +604,8 @@ final class MemberReplacement {
             return finish(
                     OperationState.SUCCEEDED,
                     successNotice.withDetail(
-                            "Its data matches that of " + equal.peer() + " at revision " + equal.revision() + "."));
+                            "Its data matches that of " + equal.peer() + " at revision " + equal.revision() + "."),
+                    /* dataMatches= */ true);
         }
         MemberStart memberStart = lifecycle.newStart(run);
         if (result instanceof ComparisonResult.Inconclusive inconclusive) {
@@ -610,16 +670,32 @@ final class MemberReplacement {
     }
 
     private String replacedMessage() {
+        if (extension.isPresent()) {
+            return extension.get().describeOutcome();
+        }
         return run.node().label() + " has replaced "
                 + plan().removed().map(id -> "member " + id.hex()).orElse("a previously removed member");
     }
 
-    private OperationResult finish(OperationState state, Notice outcome) {
+    private OperationResult finish(OperationState state, Notice outcome) throws InterruptedException {
+        return finish(state, outcome, false);
+    }
+
+    private OperationResult finish(OperationState state, Notice outcome, boolean dataMatches)
+            throws InterruptedException {
+        OperationResult result = OperationResult.of(state, outcome);
+        if (extension.isPresent()) {
+            result = extension.get().beforeCleanup(result, dataMatches);
+        }
         List<Path> oldDataPaths = memberData.findMovedAside(run.checkpoint());
-        Notice notice = outcome.withDetails(oldDataPaths.stream()
+        Notice notice = result.notice()
+                .withDetails(oldDataPaths.stream()
                         .map(path -> "The old data was preserved: " + path)
-                        .toList())
-                .withDetail("A snapshot was saved before the recovery: " + memberData.snapshotPath(run.id()));
+                        .toList());
+        if (extension.isEmpty()) {
+            notice =
+                    notice.withDetail("A snapshot was saved before the recovery: " + memberData.snapshotPath(run.id()));
+        }
         if (!oldDataPaths.isEmpty() && !oldDataNeeded) {
             notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths));
         }
@@ -629,7 +705,7 @@ final class MemberReplacement {
                     localEtcd.unit().rescueTimer().disarm();
                     run.removeRecord();
                 },
-                OperationResult.of(state, notice));
+                result.withNotice(notice));
     }
 
     // ---- retries ----

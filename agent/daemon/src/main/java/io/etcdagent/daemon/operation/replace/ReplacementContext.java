@@ -21,8 +21,6 @@ import java.util.stream.Stream;
  */
 record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster) {
 
-    private static final EtcdVersion MIN_LEARNER_VERSION = new EtcdVersion(3, 4, 0);
-
     /**
      * Plans the replacement. A member list entry that was added but never started is reused if it is a learner, or if
      * this etcd version has no learners. Otherwise it is removed like a dead member, because it counts toward the
@@ -52,7 +50,7 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
         return !versions.isEmpty()
                 && versions.stream()
                         .allMatch(
-                                version -> version.isPresent() && version.get().compareTo(MIN_LEARNER_VERSION) >= 0);
+                                version -> version.isPresent() && version.get().supportsLearners());
     }
 
     private Optional<Member> entry() {

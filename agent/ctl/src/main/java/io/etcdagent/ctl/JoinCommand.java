@@ -1,0 +1,78 @@
+package io.etcdagent.ctl;
+
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentException;
+import java.io.IOException;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Adds this host to a cluster. */
+@Command(
+        name = "join",
+        description = {
+            "Add this host to a cluster, or replace a member with it",
+            "Run this on the new host once etcd is configured with its own name, addresses and certificates. Its"
+                    + " initial-cluster settings are ignored. Shows the cluster and asks for confirmation. The host joins"
+                    + " as a learner and is promoted once it has caught up. Old data is moved aside, and a failed join is undone.",
+            "With --replace, a dead member is removed first. A live member is removed last, after the new one has been verified.",
+            "Gates that can be overridden: no-client-data, host-lost, no-alarm, settled."
+        },
+        footer = {
+            "  etcd-agentctl join https://10.0.0.1:2379 --dry-run",
+            "  etcd-agentctl join https://10.0.0.1:2379 --replace etcd-3"
+        })
+final class JoinCommand extends OperationCommands.OperationCommand {
+
+    @Parameters(paramLabel = "ENDPOINT", description = "Client URL of any voter of the cluster")
+    private String endpoint = "";
+
+    @Option(names = "--replace", paramLabel = "MEMBER", description = "Name or ID of the member to remove")
+    private @Nullable String replace;
+
+    @Option(names = "--dry-run", description = "Show the cluster and the plan without changing anything")
+    private boolean dryRun;
+
+    @Option(
+            names = {"-y", "--yes"},
+            description = "Do not ask for confirmation")
+    private boolean yes;
+
+    @Mixin
+    private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
+
+    @Override
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException, InterruptedException {
+        if (!endpoint.matches("https?://[^/,]+:\\d+/?")) {
+            throw CommandException.usage("ENDPOINT must be one client URL, such as https://10.0.0.1:2379.");
+        }
+        OperationRequest request = request(OperationKind.JOIN)
+                .withEndpoint(endpoint.replaceFirst("/$", ""))
+                .withMember(replace)
+                .withSettleSeconds(settle.seconds())
+                .withDryRun(dryRun);
+        OperationRunner runner = new OperationRunner(ctl);
+        if (dryRun || yes) {
+            return runner.run(request);
+        }
+        ctl.requireInteractive();
+        OperationView plan = runner.runToCompletion(request.withDryRun(true));
+        if (plan.state() != OperationState.SUCCEEDED) {
+            return ExitCode.REFUSED;
+        }
+        if (plan.gates().isEmpty()) {
+            // This host is already a member.
+            return ExitCode.OK;
+        }
+        String question = "Add " + plan.memberName() + " to cluster " + plan.targetCluster()
+                + (replace == null ? "" : " and permanently remove " + replace) + "?";
+        return ctl.terminal().confirm(question)
+                ? runner.run(request.withCluster(plan.targetCluster()))
+                : ctl.reportNotConfirmed();
+    }
+}

@@ -1,0 +1,54 @@
+package io.etcdagent.daemon.operation;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.etcd.MemberId;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What a restarted agent needs to finish or undo a join. It is checkpointed before the agent switches clusters.
+ *
+ * @param target the cluster to join
+ * @param origin the cluster that the agent followed before, or null if it knew none
+ * @param replaced the member that this host takes over from, if any
+ * @param startOnUndo whether etcd was running, so that an undo starts it again
+ * @param unblockOnUndo whether etcd had data and was allowed to start, so that an undo removes the start barrier
+ */
+@Json
+public record JoinPlan(
+        PersistedMembers target,
+        @Nullable PersistedMembers origin,
+        @Nullable ReplacedMember replaced,
+        boolean startOnUndo,
+        boolean unblockOnUndo) {
+
+    /**
+     * The member that a join replaces.
+     *
+     * @param id the member ID in hexadecimal
+     * @param label the name and ID, for messages
+     * @param live whether it is a healthy voter, which is removed last instead of first
+     */
+    @Json
+    public record ReplacedMember(String id, String label, boolean live) {
+
+        public MemberId memberId() {
+            return MemberId.parse(id);
+        }
+    }
+
+    /** Returns the member to remove before the new one is added. */
+    public Optional<ReplacedMember> deadMember() {
+        return Optional.ofNullable(replaced).filter(member -> !member.live());
+    }
+
+    /** Returns the member to remove after the new one has been verified. */
+    public Optional<ReplacedMember> liveMember() {
+        return Optional.ofNullable(replaced).filter(ReplacedMember::live);
+    }
+
+    public JoinPlan withUndoSteps(boolean start, boolean unblock) {
+        return new JoinPlan(target, origin, replaced, start, unblock);
+    }
+}

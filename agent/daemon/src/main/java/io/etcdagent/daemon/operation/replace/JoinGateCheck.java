@@ -1,0 +1,292 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.PortState;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.gates.JoinGates;
+import io.etcdagent.daemon.gates.JoinGates.HostState;
+import io.etcdagent.daemon.gates.JoinGates.JoinContext;
+import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.StopGates.LockState;
+import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.OperationGates;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import java.net.URI;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.BiFunction;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Evaluates the gates of one join. The cluster is observed through the request's endpoint, so the result does not depend
+ * on whether the agent has switched to it. Not thread-safe.
+ */
+final class JoinGateCheck implements OperationGates {
+
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
+
+    /**
+     * The result of one evaluation.
+     *
+     * @param cluster the cluster to join, or empty if it could not be observed
+     * @param replaced the member that the join would replace
+     * @param alreadyJoined whether this host's member is serving as a voter of that cluster
+     */
+    record Evaluation(
+            List<GateView> gates,
+            Optional<ClusterView> cluster,
+            Optional<ReplacedMember> replaced,
+            boolean alreadyJoined) {
+
+        private static Evaluation refused(GateView gate) {
+            return new Evaluation(List.of(gate), Optional.empty(), Optional.empty(), false);
+        }
+    }
+
+    /** The results of the checks that take too long to repeat just before the point of no return. */
+    private record SlowChecks(Optional<String> permissionError, List<String> peerErrors, GateView nextStart) {}
+
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final GateCheck stopGates;
+    private final JoinProcedure.Services services;
+
+    /** The confirmed cluster or, if the request names none, the one that the endpoint led to first. */
+    private @Nullable String expectedClusterId;
+
+    private @Nullable SlowChecks slowChecks;
+    private @Nullable Evaluation latest;
+
+    JoinGateCheck(
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            GateCheck stopGates,
+            JoinProcedure.Services services) {
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
+        this.stopGates = stopGates;
+        this.services = services;
+    }
+
+    @Override
+    public List<GateView> dryRun(OperationRequest request) {
+        return evaluate(request).gates();
+    }
+
+    /** Evaluates the gates without the lock. */
+    Evaluation evaluate(OperationRequest request) {
+        return evaluate(
+                request,
+                Optional.empty(),
+                (cluster, reusable) ->
+                        GateCheck.readRecordState(services.recordOf().apply(cluster), reusable));
+    }
+
+    @Override
+    public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
+        if (!recordWritten) {
+            // The wait for the lock may have been long.
+            slowChecks = null;
+        }
+        return evaluate(
+                        run.request(),
+                        Optional.of(stopGates.heldLockState(claim)),
+                        (cluster, reusable) -> stopGates.recordStateUnderLock(run, recordWritten, reusable))
+                .gates();
+    }
+
+    /** Returns the result of the latest evaluation. */
+    Evaluation latest() {
+        return Objects.requireNonNull(latest, "The gates have not been evaluated");
+    }
+
+    private Evaluation evaluate(
+            OperationRequest request,
+            Optional<LockState> lock,
+            BiFunction<ClusterView, Predicate<Disruption>, RecordState> recordReader) {
+        URI endpoint = URI.create(Objects.requireNonNull(request.endpoint()));
+        HostState host = new HostState(
+                observer.observe(),
+                localEtcd.configuredMember().orElseThrow(),
+                services.stagingEtcd().check(),
+                LocalDataReader.read(services.memberData(), services.keys()),
+                localEtcd.unit().manualCommands());
+        try {
+            ClusterView cluster = observeCluster(request, endpoint, host);
+            latest = evaluate(request, endpoint, host, cluster, lock, recordReader);
+        } catch (UnusableEndpointException e) {
+            latest = Evaluation.refused(e.gate);
+        }
+        return latest;
+    }
+
+    private Evaluation evaluate(
+            OperationRequest request,
+            URI endpoint,
+            HostState host,
+            ClusterView cluster,
+            Optional<LockState> lock,
+            BiFunction<ClusterView, Predicate<Disruption>, RecordState> recordReader) {
+        Optional<String> replace = Optional.ofNullable(request.member());
+        Optional<Member> replaced =
+                JoinGates.findReplaced(cluster.members().orElseThrow(), replace, host.configuredMember());
+        Optional<Member> removedFirst = replaced.filter(member -> JoinGates.isRemovedFirst(member, cluster));
+        // The record of a dead member would never be removed, so the join takes it over.
+        RecordState record = recordReader.apply(
+                cluster,
+                disruption -> removedFirst
+                        .filter(member -> member.id().hex().equals(disruption.memberId()))
+                        .isPresent());
+        if (slowChecks == null) {
+            boolean etcdDown = host.observation().unit().map(UnitState::isDown).orElse(false);
+            slowChecks = new SlowChecks(
+                    findPermissionError(endpoint),
+                    services.peerCheck().checkOutbound(cluster.servingVoters(), etcdDown),
+                    NextStartGate.checkReplacement(services.preflight().check(cluster), OperationKind.JOIN));
+        }
+        long maxDbSize =
+                cluster.statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
+        List<GateView> gates = new ArrayList<>(JoinGates.check(
+                new JoinContext(
+                        host,
+                        endpoint,
+                        cluster,
+                        replace,
+                        record,
+                        slowChecks.permissionError(),
+                        slowChecks.peerErrors(),
+                        services.memberData().checkWithoutSnapshot(maxDbSize)),
+                lock,
+                GateCheck.overrides(request)));
+        gates.add(slowChecks.nextStart());
+        return new Evaluation(
+                gates,
+                Optional.of(cluster),
+                replaced.map(member -> new ReplacedMember(member.id().hex(), member.label(), removedFirst.isEmpty())),
+                replaced.isEmpty() && isServingVoter(host, cluster));
+    }
+
+    private static boolean isServingVoter(HostState host, ClusterView cluster) {
+        ClusterView followed = host.observation().cluster();
+        return followed.members()
+                        .map(MemberList::clusterId)
+                        .equals(cluster.members().map(MemberList::clusterId))
+                && followed.localMember()
+                        .filter(member ->
+                                member.name().equals(host.configuredMember().name()))
+                        .filter(cluster.servingVoters()::contains)
+                        .isPresent();
+    }
+
+    /** Thrown if the endpoint does not lead to the cluster to join. */
+    private static final class UnusableEndpointException extends Exception {
+
+        private static final long serialVersionUID = 1;
+
+        private final transient GateView gate;
+
+        UnusableEndpointException(GateView gate) {
+            super(gate.evidence());
+            this.gate = gate;
+        }
+    }
+
+    private ClusterView observeCluster(OperationRequest request, URI endpoint, HostState host)
+            throws UnusableEndpointException {
+        ClusterView followed = host.observation().cluster();
+        refuseIfServingOtherCluster(followed, endpoint);
+        MemberList list;
+        try {
+            connections.get(endpoint).linearizableRead(CALL_TIMEOUT);
+            list = connections.get(endpoint).members(CALL_TIMEOUT);
+        } catch (EtcdException e) {
+            throw new UnusableEndpointException(JoinGates.unreachable(host, e.getMessage()));
+        }
+        if (expectedClusterId == null) {
+            expectedClusterId = Objects.requireNonNullElse(
+                    request.cluster(), list.clusterId().hex());
+        }
+        if (!expectedClusterId.equals(list.clusterId().hex())) {
+            throw new UnusableEndpointException(JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId()));
+        }
+        ClusterView preview = services.otherClusters().preview(list);
+        boolean isFollowed = followed.members()
+                .filter(members -> members.clusterId().equals(list.clusterId()))
+                .isPresent();
+        return preview.toBuilder()
+                .localId(Optional.empty())
+                .observations(preview.observations().stream()
+                        .map(observation -> withLiveness(observation, host.configuredMember()))
+                        .toList())
+                .dataLoss(isFollowed ? followed.dataLoss() : ClusterView.DataLoss.NONE)
+                .build();
+    }
+
+    /** Keeps a request from making the agent of a working member send its etcd password to an arbitrary address. */
+    private static void refuseIfServingOtherCluster(ClusterView followed, URI endpoint)
+            throws UnusableEndpointException {
+        Member local = followed.localMember().filter(followed::isServing).orElse(null);
+        MemberList list = followed.members().orElse(null);
+        if (local != null
+                && list != null
+                && list.voters().size() > 1
+                && list.members().stream()
+                        .noneMatch(member -> member.clientUrls().contains(endpoint))) {
+            throw new UnusableEndpointException(JoinGates.servingMember(local, list));
+        }
+    }
+
+    /** A member with this host's peer URL is dead if it does not respond: its ports now belong to the local etcd. */
+    private MemberObservation withLiveness(MemberObservation observation, ConfiguredMember local) {
+        Member member = observation.member();
+        if (observation.status().isPresent()) {
+            return observation;
+        }
+        if (local.sharesPeerUrl(member)) {
+            return observation.withLiveness(Liveness.DEAD);
+        }
+        List<PortState> states = member.peerUrls().stream()
+                .map(url -> connections.probePort(url, PORT_TIMEOUT))
+                .toList();
+        if (states.contains(PortState.OPEN)) {
+            return observation.withLiveness(Liveness.ALIVE);
+        }
+        return observation.withLiveness(
+                states.stream().allMatch(PortState.REFUSED::equals) ? Liveness.DEAD : Liveness.UNKNOWN);
+    }
+
+    /** With authentication, listing the users requires the same role as changing the membership. */
+    private Optional<String> findPermissionError(URI endpoint) {
+        try {
+            connections.get(endpoint).users(CALL_TIMEOUT);
+            return Optional.empty();
+        } catch (EtcdException e) {
+            return Optional.of(e.getMessage());
+        }
+    }
+}

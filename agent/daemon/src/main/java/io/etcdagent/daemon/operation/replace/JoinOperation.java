@@ -1,0 +1,436 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.HarmfulStartException;
+import io.etcdagent.daemon.operation.JoinPlan;
+import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.MemberLifecycle;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.replace.JoinGateCheck.Evaluation;
+import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
+import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.ShellWords;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * Adds this host to a cluster, through the same {@link MemberReplacement} as a recovery.
+ *
+ * <ul>
+ *   <li>The gates are checked before the agent switches to that cluster, and again under its lock.
+ *   <li>A failure is undone as long as the new member is not a voter. After that, the join is retried until it succeeds.
+ *   <li>An undo is not checkpointed. If it is interrupted, the join is attempted again.
+ * </ul>
+ */
+final class JoinOperation extends Operation implements MemberReplacement.Extension {
+
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final MemberLifecycle lifecycle;
+    private final JoinProcedure procedure;
+    private final JoinGateCheck gateCheck;
+    private final JoinProcedure.Services services;
+    private final SafeStop stop;
+    private final MemberReplacement replacement;
+
+    JoinOperation(
+            OperationRun run,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            MemberLifecycle lifecycle,
+            JoinProcedure procedure,
+            JoinGateCheck gateCheck,
+            JoinProcedure.Services services) {
+        super(run);
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.lifecycle = lifecycle;
+        this.procedure = procedure;
+        this.gateCheck = gateCheck;
+        this.services = services;
+        this.stop = lifecycle.newStop(run, gateCheck);
+        this.replacement = new MemberReplacement(
+                run,
+                localEtcd,
+                observer,
+                connections,
+                lifecycle,
+                services.etcd(),
+                services.memberData(),
+                services.stagingEtcd(),
+                Optional.of(this));
+    }
+
+    @Override
+    protected boolean acknowledge() {
+        return replacement.acknowledge();
+    }
+
+    private JoinPlan plan() {
+        return JoinProcedure.plan(run.checkpoint());
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
+        if (run.checkpoint().isCommittedReplacement()) {
+            return resume();
+        }
+        run.events().enterPhase(Phase.CHECK, "checking the gates");
+        Evaluation evaluation = gateCheck.evaluate(run.request());
+        evaluation.cluster().ifPresent(this::reportCluster);
+        if (evaluation.alreadyJoined()) {
+            return alreadyJoinedResult(evaluation);
+        }
+        List<GateView> failedGates = Gate.failed(evaluation.gates());
+        if (!failedGates.isEmpty()) {
+            return OperationResult.refused(OperationKind.JOIN, failedGates);
+        }
+        try {
+            switchCluster(evaluation);
+            stop.acquireLock();
+            stop.awaitGates();
+            ReplacementPlan replacementPlan = commit();
+            return replacement.start(replacementPlan);
+        } catch (OperationAbortedException e) {
+            return abort(e.toResult(OperationKind.JOIN));
+        } finally {
+            stop.releaseLock();
+        }
+    }
+
+    private void reportCluster(ClusterView cluster) {
+        MemberList list = cluster.members().orElseThrow();
+        run.events().setTargetCluster(list.clusterId());
+        run.reportProgress("cluster " + list.clusterId().hex() + " has these members:");
+        for (Member member : list.members().stream()
+                .sorted(Comparator.comparing(Member::name))
+                .toList()) {
+            run.reportProgress("  " + member.label() + " at "
+                    + member.peerUrls().stream().map(URI::toString).collect(Collectors.joining(","))
+                    + (member.learner() ? ", learner" : "") + (cluster.isHealthy(member) ? "" : ", unhealthy"));
+        }
+    }
+
+    private OperationResult alreadyJoinedResult(Evaluation evaluation) {
+        ClusterId cluster =
+                evaluation.cluster().flatMap(ClusterView::members).orElseThrow().clusterId();
+        return OperationResult.skipped(Notice.of(
+                run.node().label() + " is already a member of cluster " + cluster.hex() + ". Nothing was changed."));
+    }
+
+    // ---- before the point of no return ----
+
+    /** Checkpoints both clusters first, so that a restarted agent can switch back. */
+    private void switchCluster(Evaluation evaluation) throws OperationAbortedException {
+        MemberList target = evaluation.cluster().flatMap(ClusterView::members).orElseThrow();
+        ClusterView origin = observer.observeCluster();
+        Instant now = run.time().now();
+        JoinPlan plan = new JoinPlan(
+                PersistedMembers.of(target, Optional.empty(), now),
+                origin.members()
+                        .map(list -> PersistedMembers.of(list, origin.localId(), now))
+                        .orElse(null),
+                evaluation.replaced().orElse(null),
+                /* startOnUndo= */ false,
+                /* unblockOnUndo= */ false);
+        run.updateCheckpoint(checkpoint -> checkpoint.withJoin(plan));
+        run.enterPhase(
+                Phase.QUEUE,
+                "switching the agent to cluster " + target.clusterId().hex());
+        services.follow().accept(Optional.of(plan.target()));
+        run.setMember(
+                target.clusterId(), localEtcd.configuredMember().orElseThrow().fallbackId());
+    }
+
+    /** Writes the disruption record, checks the gates a last time and passes the point of no return. */
+    private ReplacementPlan commit() throws OperationAbortedException {
+        boolean canStart;
+        try {
+            if (run.findRecord().isPresent()) {
+                run.enterPhase(Phase.RECORD, "taking over the disruption record of the dead member");
+            } else {
+                stop.writeRecord();
+            }
+            DataDirectory data = services.memberData().directory();
+            canStart =
+                    data.readMetadata().isPresent() && data.startBlockReason().isEmpty();
+        } catch (CoordinationException | IOException e) {
+            throw OperationAbortedException.failed(e);
+        }
+        stop.recheckAndCommit();
+        if (!gateCheck.latest().replaced().equals(Optional.ofNullable(plan().replaced()))) {
+            throw OperationAbortedException.failed("The state of the member to replace has changed. Retry the join.");
+        }
+        JoinPlan plan = plan().withUndoSteps(canStart && !run.wasUnitDown(), canStart);
+        run.updateCheckpoint(checkpoint -> checkpoint.withJoin(plan));
+        return new ReplacementPlan(plan.deadMember().map(ReplacedMember::id).orElse(null), null, false);
+    }
+
+    /** Undoes a join that has changed neither the members nor the unit. */
+    private OperationResult abort(OperationResult result) {
+        try {
+            if (run.checkpoint().phase() == Phase.RECORD) {
+                procedure.removeRecord(run.checkpoint());
+            }
+            // The lock can be released only while the agent follows its cluster.
+            stop.releaseLock();
+            procedure.followOrigin(run.checkpoint());
+            procedure.complete(run.checkpoint(), result.state());
+            return result;
+        } catch (CoordinationException | OperationStoreException e) {
+            return result.withPendingCleanup("Cleanup failed, and the agent will retry: " + e.getMessage());
+        }
+    }
+
+    // ---- after the point of no return ----
+
+    private OperationResult resume() throws InterruptedException {
+        Phase phase = run.checkpoint().phase();
+        run.events().setTargetCluster(run.node().cluster());
+        run.events().enterPhase(phase, "resuming the join in phase " + phase.wireName());
+        replacement.plan().added().ifPresent(run::setMember);
+        try {
+            if (run.findRecord().isPresent()) {
+                run.takeOverRecord();
+            } else {
+                stop.restoreRecord();
+            }
+        } catch (CoordinationException | OperationAbortedException e) {
+            return replacement.unfinishedResult("Cannot restore the disruption record: " + e.getMessage());
+        }
+        ClusterView cluster = observer.observeCluster();
+        Optional<Member> revivedMember = replacement
+                .plan()
+                .removed()
+                .flatMap(cluster::find)
+                .filter(member -> !member.learner() && cluster.isServing(member));
+        if (revivedMember.isPresent()) {
+            return handleFailure(
+                    revivedMember.get().label() + " was to be removed as a dead member, but is serving again.");
+        }
+        return replacement.resume();
+    }
+
+    @Override
+    public void beforeBootstrap() throws RetryLaterException, InterruptedException {
+        run.reportProgress("waiting for the other members to connect to this host");
+        List<Member> peers = observer.observeCluster().servingVoters();
+        Optional<String> error = services.peerCheck().checkInbound(peers, run);
+        if (error.isPresent()) {
+            throw new RetryLaterException(error.get());
+        }
+    }
+
+    @Override
+    public String describeOutcome() {
+        return run.node().label() + " has joined cluster "
+                + run.node().cluster().hex();
+    }
+
+    @Override
+    public OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException {
+        OperationResult outcome = plan().deadMember()
+                .map(member -> result.withDetail(member.label() + " was removed."))
+                .orElse(result);
+        Optional<ReplacedMember> liveMember = plan().liveMember();
+        if (liveMember.isPresent()) {
+            outcome = removeLiveMember(liveMember.get(), outcome, dataMatches);
+        }
+        Optional.ofNullable(plan().replaced()).ifPresent(member -> deleteKeys(member.memberId()));
+        return outcome.withDetail(observer.observeCluster().failureTolerance().describe())
+                .withDetail("Clients with fixed endpoints, such as kube-apiserver and Patroni, must be updated.");
+    }
+
+    private void deleteKeys(MemberId replacedMember) {
+        try {
+            if (observer.observeCluster().confirmsAbsenceOf(replacedMember)) {
+                services.removal().cleanUp(replacedMember);
+            }
+        } catch (CoordinationException e) {
+            run.reportProgress(e.getMessage());
+        }
+    }
+
+    /** A failure ends the join, because retrying would keep the record and so block the repair of another member. */
+    private OperationResult removeLiveMember(ReplacedMember member, OperationResult result, boolean dataMatches)
+            throws InterruptedException {
+        String error = "the new member's data has not been verified";
+        if (dataMatches) {
+            // The checkpoint keeps its phase, because the remove phase precedes the addition there.
+            run.events().enterPhase(Phase.REMOVE, "removing " + member.label());
+            try {
+                services.removal().remove(run, member.memberId());
+                return result.withNotice(result.notice()
+                        .withDetail(member.label() + " was removed.")
+                        .withNext("To keep its etcd from restarting, run on its host", "etcd-agentctl leave --yes"));
+            } catch (EtcdException e) {
+                error = e.getMessage();
+            }
+        }
+        return OperationResult.of(
+                OperationState.FAILED,
+                result.notice()
+                        .withDetail(member.label() + " was not removed: " + error)
+                        .withNext("To remove it, run on its host", "etcd-agentctl leave"));
+    }
+
+    // ---- undoing ----
+
+    @Override
+    public OperationResult handleFailure(String cause) throws InterruptedException {
+        ClusterView cluster = observer.observeCluster();
+        if (cluster.members().isEmpty() || cluster.isListStale()) {
+            return replacement.unfinishedResult(cause);
+        }
+        // Found by its peer URL, because the response to the addition may have been lost.
+        Optional<Member> newMember = new ReplacementContext(
+                        localEtcd.configuredMember().orElseThrow(), cluster)
+                .newMember(replacement.plan());
+        // The quorum may depend on a voter, and a promotion that has timed out may still take effect.
+        if (run.checkpoint().phase() == Phase.PROMOTE
+                || newMember.filter(member -> !member.learner()).isPresent()) {
+            return replacement.unfinishedResult(cause);
+        }
+        try {
+            return undo(cause, cluster, newMember);
+        } catch (RetryLaterException
+                | IOException
+                | UnitException
+                | CoordinationException
+                | OperationStoreException e) {
+            return replacement.unfinishedResult(cause).withDetail("Cannot undo the join: " + e.getMessage());
+        }
+    }
+
+    private OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
+            throws RetryLaterException, IOException, UnitException, CoordinationException, OperationStoreException,
+                    InterruptedException {
+        run.advance(Phase.REMOVE, "undoing the join");
+        Notice notice = Notice.of("Join failed and was undone.").withDetail(cause);
+        if (learner.isPresent()) {
+            replacement.removeLearner(learner.get());
+            notice = notice.withDetail("The learner " + learner.get().id().hex() + " was removed.");
+        }
+        Optional<ReplacedMember> removedMember = plan().deadMember()
+                .filter(member -> cluster.find(member.memberId()).isEmpty());
+        if (removedMember.isPresent()) {
+            notice = notice.withDetail(
+                    removedMember.get().label() + " remains removed, so omit --replace when you retry.");
+        }
+        localEtcd.unit().rescueTimer().disarm();
+        procedure.removeRecord(run.checkpoint());
+        stop.releaseLock();
+        notice = notice.withDetails(restoreHost());
+        procedure.complete(run.checkpoint(), OperationState.FAILED);
+        return OperationResult.of(
+                OperationState.FAILED,
+                notice.withNext("After fixing the cause", "etcd-agentctl join " + retryEndpoint(cluster)));
+    }
+
+    /** Returns etcd and the agent to their previous state, as far as that is safe. Returns what remains different. */
+    private List<String> restoreHost() throws IOException, UnitException {
+        DataDirectory data = services.memberData().directory();
+        List<Path> oldDataPaths = services.memberData().findMovedAside(run.checkpoint());
+        boolean restorable = plan().unblockOnUndo() && oldDataPaths.isEmpty();
+        if (!restorable) {
+            data.blockStart(run.id(), "Join " + run.id() + " failed, so this host has no member.");
+            localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
+        }
+        data.deleteStaging();
+        procedure.followOrigin(run.checkpoint());
+        if (!restorable) {
+            return Stream.concat(
+                            Stream.of(
+                                    "etcd cannot start until a join succeeds, so that it does not form a cluster of its own."),
+                            oldDataPaths.stream().map(path -> "The old data was preserved: " + path))
+                    .toList();
+        }
+        data.unblockStart();
+        try {
+            if (plan().startOnUndo()) {
+                lifecycle.starter().start();
+            }
+            return List.of();
+        } catch (HarmfulStartException e) {
+            return List.of("etcd was stopped and cannot be started safely: " + e.getMessage());
+        }
+    }
+
+    /** A resumed join no longer has the endpoint of its request. */
+    private String retryEndpoint(ClusterView cluster) {
+        return Optional.ofNullable(run.request().endpoint())
+                .or(() -> cluster.servingVoters().stream()
+                        .flatMap(voter ->
+                                cluster
+                                        .observation(voter.id())
+                                        .flatMap(ClusterView.MemberObservation::endpoint)
+                                        .stream())
+                        .findFirst()
+                        .map(URI::toString))
+                .map(ShellWords::quote)
+                .orElse("ENDPOINT");
+    }
+
+    // ---- dry run ----
+
+    /** Shows the cluster, checks the gates and reports the planned steps. */
+    @Override
+    protected OperationResult dryRun() {
+        enterDryRun();
+        Evaluation evaluation = gateCheck.evaluate(run.request());
+        evaluation.cluster().ifPresent(this::reportCluster);
+        if (evaluation.alreadyJoined()) {
+            return alreadyJoinedResult(evaluation);
+        }
+        if (Gate.failed(evaluation.gates()).isEmpty()) {
+            reportPlan(evaluation.replaced());
+        }
+        return dryRunResult(evaluation.gates());
+    }
+
+    private void reportPlan(Optional<ReplacedMember> replaced) {
+        OperationEvents events = run.events();
+        replaced.filter(member -> !member.live())
+                .ifPresent(member -> events.enterPhase(
+                        Phase.REMOVE, "would remove " + member.label() + " from the cluster (irreversible)"));
+        events.enterPhase(Phase.ADD, "would stop etcd and add " + run.node().memberName() + " as a learner");
+        events.enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data into a staging directory");
+        events.enterPhase(Phase.MOVE_ASIDE, "would move any old data aside without deleting it");
+        events.enterPhase(Phase.PROMOTE, "would start etcd, and promote the new member once it has caught up");
+        replaced.filter(ReplacedMember::live)
+                .ifPresent(member -> events.enterPhase(
+                        Phase.REMOVE, "would then remove " + member.label() + " from the cluster (irreversible)"));
+    }
+}

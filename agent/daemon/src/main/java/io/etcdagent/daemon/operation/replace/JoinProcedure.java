@@ -1,0 +1,204 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.JoinGates;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.Coordination;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.JoinPlan;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.MemberLifecycle;
+import io.etcdagent.daemon.operation.MemberRemoval;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.OperationGates;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.ResumableProcedure;
+import io.etcdagent.daemon.preflight.Preflight;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Function;
+
+/** Plugs {@link JoinOperation} into the engine. */
+public final class JoinProcedure implements ResumableProcedure {
+
+    /** Identifies the cluster of a node whose agent has never reached one. */
+    private static final ClusterId NO_CLUSTER = new ClusterId(0);
+
+    /**
+     * The services that a join needs in addition to those of every operation.
+     *
+     * @param etcd the cluster that the agent follows, reached through the other members first
+     * @param follow makes the agent follow a cluster, or none, and blocks until it does
+     * @param recordOf returns the disruption record of a cluster that the agent may not be following
+     * @param host the name of this host
+     */
+    public record Services(
+            EtcdFailover etcd,
+            MemberRemoval removal,
+            MemberData memberData,
+            StagingEtcd stagingEtcd,
+            PeerCheck peerCheck,
+            Preflight preflight,
+            OtherClusters otherClusters,
+            Consumer<Optional<PersistedMembers>> follow,
+            Function<ClusterView, DisruptionRecord> recordOf,
+            Keys keys,
+            String host) {}
+
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final EtcdConnections connections;
+    private final Coordination coordination;
+    private final MemberLifecycle lifecycle;
+    private final GateCheck stopGates;
+    private final Services services;
+
+    public JoinProcedure(
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            EtcdConnections connections,
+            Coordination coordination,
+            MemberLifecycle lifecycle,
+            GateCheck stopGates,
+            Services services) {
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.connections = connections;
+        this.coordination = coordination;
+        this.lifecycle = lifecycle;
+        this.stopGates = stopGates;
+        this.services = services;
+    }
+
+    @Override
+    public OperationKind kind() {
+        return OperationKind.JOIN;
+    }
+
+    /** Returns the node according to etcd's settings alone if it has no member. */
+    @Override
+    public Optional<LocalNode> localNode() {
+        return localEtcd
+                .configuredMember()
+                .map(member -> new LocalNode(
+                        localEtcd.node().map(LocalNode::cluster).orElse(NO_CLUSTER),
+                        member.lastKnownId().orElseGet(member::fallbackId),
+                        member.name(),
+                        services.host()));
+    }
+
+    @Override
+    public LocalNode resumedNode(OperationCheckpoint checkpoint) {
+        return new LocalNode(
+                ClusterId.parse(plan(checkpoint).target().clusterId()),
+                localEtcd
+                        .configuredMember()
+                        .map(ConfiguredMember::fallbackId)
+                        .orElseGet(() -> MemberId.parse(checkpoint.memberId())),
+                localEtcd.configuredMember().map(ConfiguredMember::name).orElse("local member"),
+                services.host());
+    }
+
+    static JoinPlan plan(OperationCheckpoint checkpoint) {
+        return Objects.requireNonNull(checkpoint.join(), "The checkpoint has no join plan");
+    }
+
+    @Override
+    public Set<GateId> overridableGates() {
+        return GateCheck.overridableWithStartGates(Gate.overridable(JoinGates.GATES));
+    }
+
+    @Override
+    public Optional<OperationGates> admissionGates() {
+        // The gates connect to every member twice, which can take longer than a request may.
+        return Optional.empty();
+    }
+
+    @Override
+    public Operation create(OperationRun run) {
+        return new JoinOperation(
+                run,
+                localEtcd,
+                observer,
+                connections,
+                lifecycle,
+                this,
+                new JoinGateCheck(localEtcd, observer, connections, stopGates, services),
+                services);
+    }
+
+    @Override
+    public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
+        JoinPlan plan = plan(checkpoint);
+        followTarget(plan);
+        if (!observer.observeCluster().isListStale()) {
+            return Optional.empty();
+        }
+        return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("Join " + checkpoint.operationId()
+                        + " is waiting for a quorum in cluster " + plan.target().clusterId() + ".")
+                .withNext("To check the members", "etcd-agentctl health")));
+    }
+
+    /** Switches to the cluster to join, unless the agent already follows it with a member list that may be newer. */
+    private void followTarget(JoinPlan plan) {
+        Optional<String> followedId =
+                observer.observeCluster().members().map(list -> list.clusterId().hex());
+        if (!followedId.equals(Optional.of(plan.target().clusterId()))) {
+            services.follow().accept(Optional.of(plan.target()));
+        }
+    }
+
+    @Override
+    public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
+        if (checkpoint.phase() != Phase.QUEUE && checkpoint.phase() != Phase.CHECK) {
+            followTarget(plan(checkpoint));
+            removeRecord(checkpoint);
+        }
+        followOrigin(checkpoint);
+        complete(checkpoint, OperationState.FAILED);
+    }
+
+    /** Removes the disruption record if it belongs to the join. The agent must be following the cluster to join. */
+    void removeRecord(OperationCheckpoint checkpoint) throws CoordinationException {
+        Optional<StoredDisruption> stored = coordination.record().read();
+        if (stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operationId())) {
+            coordination.record().clear(stored.get().token());
+        }
+    }
+
+    /** Switches back to the cluster that the agent followed before the join, if any. */
+    void followOrigin(OperationCheckpoint checkpoint) {
+        services.follow().accept(Optional.ofNullable(plan(checkpoint).origin()));
+    }
+
+    /** Marks an undone join as finished, or restores the unfinished operation that preceded it. */
+    void complete(OperationCheckpoint checkpoint, OperationState state) throws OperationStoreException {
+        Optional<OperationCheckpoint> stored = coordination.store().read();
+        if (stored.isPresent() && stored.get().operationId().equals(checkpoint.operationId())) {
+            coordination.store().write(stored.get().afterUndo(state));
+        }
+    }
+}

@@ -1,0 +1,63 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.JoinGates.LocalData;
+import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.wal.WalRecord;
+import io.etcdagent.protocol.FileSize;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.OptionalLong;
+
+/** Determines whose data is in the data directory, and whether clients have written to it. Works while etcd runs. */
+final class LocalDataReader {
+
+    /** The agent's own keys never take this much space, and listing the keys of a larger file needs too much memory. */
+    private static final long MAX_LISTED_BYTES = 64L << 20;
+
+    private LocalDataReader() {}
+
+    static LocalData read(MemberData memberData, Keys keys) {
+        try {
+            DataDirectory directory = memberData.directory();
+            if (directory.findData().isEmpty()) {
+                return new LocalData.None();
+            }
+            WalRecord.Metadata metadata =
+                    directory.readMetadata().orElseThrow(() -> new IOException("the WAL is missing or corrupt"));
+            MemberId member = new MemberId(metadata.memberId());
+            Path database = MemberFiles.databaseFile(directory.path());
+            // A member publishes its client URLs through a quorum. Peers without any are only named in initial-cluster.
+            boolean hasPeers = MvccStore.read(database, MvccStore::members).value().members().stream()
+                    .anyMatch(stored -> !MemberId.parse(stored.id()).equals(member)
+                            && !stored.clientUrls().isEmpty());
+            Optional<String> clientData = MvccStore.read(database, store -> describeClientData(store, keys))
+                    .value();
+            return new LocalData.Present(new ClusterId(metadata.clusterId()), member, hasPeers, clientData);
+        } catch (IOException | CorruptionException e) {
+            return new LocalData.Unreadable(RestoredData.describe(e));
+        }
+    }
+
+    private static Optional<String> describeClientData(MvccStore store, Keys keys)
+            throws IOException, CorruptionException {
+        MvccStore.Info info = store.info();
+        if (info.usedBytes() > MAX_LISTED_BYTES) {
+            return Optional.of("its database has " + FileSize.format(info.usedBytes()));
+        }
+        long keyCount = store.keys(OptionalLong.empty(), new byte[0]).keys().stream()
+                .filter(key -> !new String(key.name(), StandardCharsets.UTF_8).startsWith(keys.prefix() + "/"))
+                .count();
+        if (keyCount > 0) {
+            return Optional.of(keyCount + (keyCount == 1 ? " key" : " keys") + " up to revision " + info.revision());
+        }
+        return info.users() + info.roles() > 0 ? Optional.of("it has users or roles") : Optional.empty();
+    }
+}

@@ -1,0 +1,137 @@
+package io.etcdagent.daemon.gates;
+
+import static io.etcdagent.daemon.testing.ClusterFixture.CLUSTER_ID;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.gates.JoinGates.HostState;
+import io.etcdagent.daemon.gates.JoinGates.JoinContext;
+import io.etcdagent.daemon.gates.JoinGates.LocalData;
+import io.etcdagent.daemon.gates.RecoverGates.DataState;
+import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
+import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.Observations;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import java.net.URI;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** By default, the new host m9 has no data and joins the healthy members m1 to m3. */
+final class JoinGatesTest {
+
+    private static final ClusterId OTHER_CLUSTER = new ClusterId(7);
+
+    private ClusterFixture cluster = ClusterFixture.of(3);
+    private UnitState unit = ClusterFixture.unit(UnitState.ActiveState.ACTIVE, Optional.of("run-1"));
+    private String name = "m9";
+    private URI url = peerUrl(9);
+    private Optional<String> replace = Optional.empty();
+    private LocalData data = new LocalData.None();
+
+    @Test
+    void check_voterDown_passesOnlyIfItIsReplaced() {
+        cluster.unreachable(3, Liveness.DEAD);
+        assertFailed(GateId.OTHERS_HEALTHY);
+        replace = Optional.of("m2");
+        assertFailed(GateId.OTHERS_HEALTHY);
+        replace = Optional.of(id(3).hex());
+        assertFailed();
+    }
+
+    @Test
+    void check_replacedVoterNotProvablyDead_fails() {
+        replace = Optional.of("m3");
+        cluster.unreachable(3, Liveness.UNKNOWN);
+        assertFailed(GateId.HOST_LOST);
+        cluster.unreachable(3, Liveness.ALIVE);
+        assertFailed(GateId.MEMBER_IDENTIFIED);
+    }
+
+    @Test
+    void check_liveMemberReplaced_mayReuseNameButNotPeerUrl() {
+        name = "m3";
+        assertFailed(GateId.UNIQUE_MEMBER);
+        replace = Optional.of("m3");
+        assertFailed();
+        url = peerUrl(3);
+        assertFailed(GateId.UNIQUE_MEMBER);
+    }
+
+    @Test
+    void check_unstartedLearner_isReplacedOnlyIfItHasThisPeerUrl() {
+        cluster.unstarted(4, true);
+        assertFailed(GateId.NO_LEARNER_JOINING);
+        url = peerUrl(4);
+        assertFailed();
+    }
+
+    @Test
+    void check_defaultNameOrOnlyPeersOnLoopback_fails() {
+        name = "default";
+        assertFailed(GateId.UNIQUE_MEMBER);
+        name = "m9";
+        url = URI.create("http://10.0.0.9:2380");
+        assertFailed(GateId.UNIQUE_MEMBER);
+    }
+
+    @Test
+    void check_clusterWithoutLearners_fails() {
+        cluster.version(2, "3.3.27");
+        assertFailed(GateId.CAN_ADD_LEARNER);
+    }
+
+    @Test
+    void check_dataOfThisCluster_failsOnlyWhileItsMemberIsListed() {
+        data = new LocalData.Present(CLUSTER_ID, id(3), true, Optional.of("1 key"));
+        assertFailed(GateId.NOT_A_MEMBER);
+        data = new LocalData.Present(CLUSTER_ID, id(8), true, Optional.of("1 key"));
+        assertFailed();
+    }
+
+    @Test
+    void check_memberOfOtherCluster_canBeOverriddenOnlyWhileStopped() {
+        data = new LocalData.Present(OTHER_CLUSTER, id(9), true, Optional.empty());
+        assertFailed(GateId.NOT_A_MEMBER, GateId.NO_CLIENT_DATA);
+        unit = ClusterFixture.unit(UnitState.ActiveState.INACTIVE, Optional.empty());
+        assertFailed(GateId.NO_CLIENT_DATA);
+    }
+
+    @Test
+    void check_unreadableData_fails() {
+        data = new LocalData.Unreadable("corrupt");
+        assertFailed(GateId.NO_CLIENT_DATA);
+    }
+
+    private void assertFailed(GateId... expected) {
+        HostState host = new HostState(
+                cluster.unit(Optional.of(unit)).observation(),
+                ClusterFixture.configured(name, Optional.empty(), url),
+                new JoinSupport.Supported(Path.of("/usr/bin/etcd")),
+                data,
+                ClusterFixture.MANUAL_COMMANDS);
+        JoinContext context = new JoinContext(
+                host,
+                Observations.endpoint(1),
+                cluster.cluster(),
+                replace,
+                new RecordState.None(),
+                Optional.empty(),
+                List.of(),
+                new DataState.Movable(List.of(), 2, 1, 0, 0));
+        assertEquals(
+                Stream.of(expected).map(GateId::wireName).toList(),
+                Gate.failed(JoinGates.check(context, Optional.empty(), Set.of())).stream()
+                        .map(GateView::name)
+                        .toList());
+    }
+}
