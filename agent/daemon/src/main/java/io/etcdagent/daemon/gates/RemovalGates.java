@@ -37,6 +37,7 @@ public final class RemovalGates {
             hard(GateId.MEMBER_DEAD, context -> context.evaluate(RemovalGates::memberDead)),
             soft(GateId.HOST_LOST, context -> context.evaluate(RemovalGates::hostLost)),
             hard(GateId.REMAINING_QUORUM, context -> context.evaluate(RemovalGates::remainingQuorum)),
+            hard(GateId.NO_ALARM, context -> context.evaluate(RemovalGates::acceptsWrites)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())));
 
@@ -158,6 +159,24 @@ public final class RemovalGates {
                                 "Override this gate if the host is permanently lost. A removed member cannot rejoin with its data.")
                         .withRetry(RetryOption.override(GateId.HOST_LOST));
         };
+    }
+
+    /** Clearing NOSPACE requires all members to be healthy, so the dead member can only be removed without the lock. */
+    private static GateResult acceptsWrites(OtherMembers others) {
+        if (others.cluster().alarms().stream().noneMatch(alarm -> alarm.kind().equals("NOSPACE"))) {
+            return pass("No NOSPACE alarm is active.");
+        }
+        Member member = others.local().orElseThrow();
+        String evidence = "The NOSPACE alarm prevents the agent from taking the restart lock.";
+        String clearAlarms = "etcd-agentctl alarms clear";
+        return others.cluster().liveness(member) == Liveness.ALIVE
+                ? fail(evidence, new NextStep("To clear it", clearAlarms))
+                : fail(
+                        evidence,
+                        new NextStep(
+                                "To remove the member without the lock",
+                                "etcdctl member remove " + member.id().hex()),
+                        new NextStep("Then clear the alarm", clearAlarms));
     }
 
     /** Unlike a stop, a removal also reduces the quorum size, so a cluster of two can shrink without an outage. */

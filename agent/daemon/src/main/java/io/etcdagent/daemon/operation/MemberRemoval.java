@@ -13,8 +13,6 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.ShellWords;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -30,9 +28,6 @@ public final class MemberRemoval {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
-
-    /** Hosts in advertised client URLs that are useless to other hosts. */
-    private static final List<String> LOOPBACK_HOSTS = List.of("localhost", "127.0.0.1", "[::1]", "0.0.0.0");
 
     private final ClusterObserver observer;
     private final EtcdConnections connections;
@@ -117,17 +112,6 @@ public final class MemberRemoval {
                 Transaction.begin().delete(keys.agent(removedMember)).delete(keys.diskSpace(removedMember));
         CoordinationException.wrap(
                 "Cannot delete the keys of member " + removedMember.hex(), () -> etcd.commit(deletion, CALL_TIMEOUT));
-    }
-
-    /** Returns the step that adds a host to the cluster. */
-    public static NextStep joinStep(String purpose, ClusterView cluster) {
-        String endpoint = cluster.servingVoters().stream()
-                .flatMap(voter -> voter.clientUrls().stream())
-                .filter(url -> !LOOPBACK_HOSTS.contains(String.valueOf(url.getHost())))
-                .map(url -> ShellWords.quote(url.toString()))
-                .findFirst()
-                .orElse("ENDPOINT");
-        return new NextStep(purpose, "etcd-agentctl join " + endpoint);
     }
 
     /** Returns the consequences of a removal as sentences. The view may be from before or after the removal. */

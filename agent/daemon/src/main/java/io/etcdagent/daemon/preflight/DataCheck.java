@@ -79,7 +79,7 @@ final class DataCheck {
                 new DataDirectory(nextStart.settings().dataDirectory().value(), Optional.of(configuredWal));
         Optional<String> blockReason = data.startBlockReason();
         if (blockReason.isPresent()) {
-            return List.of(startBlocked(data, blockReason.get(), cluster));
+            return List.of(startBlocked(data, blockReason.get(), nextStart, cluster));
         }
         if (!nextStart.isComplete()) {
             return checkBehindWrapper(nextStart, cluster, runningWal.orElse(configuredWal));
@@ -108,15 +108,24 @@ final class DataCheck {
         return findings;
     }
 
-    private static PreflightFinding startBlocked(DataDirectory data, String reason, ClusterView cluster) {
-        boolean hasPeers = members(cluster)
-                .anyMatch(member -> !member.id().equals(cluster.localId().orElse(null)));
+    private static PreflightFinding startBlocked(
+            DataDirectory data, String reason, NextStart nextStart, ClusterView cluster) {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
                 "The agent has blocked etcd from starting by creating " + data.barrierPath() + ". " + reason,
-                hasPeers
-                        ? "To make this host a member again, run: etcd-agentctl recover"
-                        : "To add this host to a cluster, run: etcd-agentctl join ENDPOINT");
+                barrierRemedy(data, nextStart.unit(), cluster));
+    }
+
+    private static String barrierRemedy(DataDirectory data, String unit, ClusterView cluster) {
+        if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER)) {
+            return "To retire this host, run 'systemctl disable --now " + unit + "'. To join the cluster again, run: "
+                    + MemberAdvice.joinCommand(cluster.servingVoters());
+        }
+        boolean hasPeers = members(cluster)
+                .anyMatch(member -> !member.id().equals(cluster.localId().orElse(null)));
+        return hasPeers
+                ? "To make this host a member again, run: etcd-agentctl recover"
+                : "To add this host to a cluster, run: etcd-agentctl join ENDPOINT";
     }
 
     private List<PreflightFinding> checkBehindWrapper(NextStart nextStart, ClusterView cluster, Path expectedWal)

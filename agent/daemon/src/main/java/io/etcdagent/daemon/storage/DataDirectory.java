@@ -47,6 +47,9 @@ public final class DataDirectory {
 
     private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
 
+    /** The owner of the start barrier on a host whose member has left the cluster. */
+    public static final String LEAVE_OWNER = "leave";
+
     private static final String MEMBER = "member";
     private static final String BARRIER = ".touch";
     private static final String STAGING = "staged-by-etcd-agent";

@@ -246,7 +246,7 @@ class HealthReporterTest {
                 threeMembers().unit(Optional.empty()));
         assertNode(
                 UNAVAILABLE,
-                "The local member 8000000000000001 is not on the member list of cluster",
+                "This host is no longer a member: 8000000000000001 has left cluster",
                 threeMembers().removed(1));
     }
 

@@ -47,6 +47,7 @@ class PhaseRulesTest {
             REMOVE       x x x x - x -
             MOVE_ASIDE   x x x x - x -
             ADD          x x x x - x -
+            BOOTSTRAP    x x x x - x -
             START        x x x x - x x
             CATCH_UP     x x x x - x x
             PROMOTE      x x x x - x x

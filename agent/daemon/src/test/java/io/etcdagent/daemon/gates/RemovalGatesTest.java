@@ -38,6 +38,8 @@ final class RemovalGatesTest {
                 arguments("dead learner", of(3).learner(4).unreachable(4), "m4", ""),
                 arguments("never started", of(3).unstarted(4, false), id(4).hex(), ""),
                 arguments("owns the record", of(3).unreachable(3).record(new RecordState.Owned("op")), "m3", ""),
+                arguments("database is full", of(3).unreachable(3).alarm(1, "NOSPACE"), "m3", "no-alarm"),
+                arguments("corrupt", of(3).unreachable(3).alarm(3, "CORRUPT"), "m3", ""),
                 arguments("running", of(3), "m3", "member-dead"),
                 arguments("only a port is open", of(3).unreachable(3, Liveness.ALIVE), "m3", "member-dead"),
                 arguments("timeouts", of(3).unreachable(3, Liveness.UNKNOWN), "m3", "host-lost"),

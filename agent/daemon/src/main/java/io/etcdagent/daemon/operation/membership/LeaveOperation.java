@@ -126,7 +126,7 @@ final class LeaveOperation extends MembershipOperation {
         try {
             DataDirectory data = dataLocator.locate();
             data.blockStart(
-                    run.id(),
+                    DataDirectory.LEAVE_OWNER,
                     run.node().label() + " left cluster " + run.node().cluster().hex() + " at "
                             + run.checkpoint().startedAt() + ".");
             // A previous operation may have left the timer armed.
@@ -146,8 +146,8 @@ final class LeaveOperation extends MembershipOperation {
                 .withDetails(oldData.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList())
-                .withNext("To retire this host", "systemctl disable --now " + unit.name() + " etcd-agent.service")
-                .withNext(MemberRemoval.joinStep("To join the cluster again", remainingCluster));
+                .withNext("To retire this host", "systemctl disable --now " + unit.name())
+                .withNext("To join the cluster again", MemberAdvice.joinCommand(remainingCluster.servingVoters()));
         return run.finish(
                 "deleting the member's keys and the disruption record",
                 () -> services.removal().cleanUp(member),

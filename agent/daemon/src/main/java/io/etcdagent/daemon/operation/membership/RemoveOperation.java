@@ -75,7 +75,9 @@ final class RemoveOperation extends MembershipOperation {
         }
         Notice notice = Notice.of(label + " was removed from the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member))
-                .withNext(MemberRemoval.joinStep("To add a replacement, run on the new host", remainingCluster.get()))
+                .withNext(
+                        "To add a replacement, run on the new host",
+                        MemberAdvice.joinCommand(remainingCluster.get().servingVoters()))
                 .withNext("If the old host comes back, run there", "etcd-agentctl leave");
         return run.finish(
                 "deleting the member's keys and the disruption record",
