@@ -1,6 +1,7 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.GoldenCluster.Node;
+import io.etcdagent.testkit.Await;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -30,10 +31,12 @@ final class MembershipGoldenIT {
             cluster.comment("The etcd process of etcd-3 was killed.");
             cluster.run(leader, "leave -y");
             cluster.run(survivor, "remove " + failedNode.agent().name(), "y");
+            awaitNoDisruption(failedNode);
             cluster.run(failedNode, "health");
             cluster.run(failedNode, "leave -y");
 
             cluster.run(leader, "leave", "y");
+            awaitNoDisruption(leader);
             cluster.run(leader, "health");
             cluster.run(leader, "diagnose");
             cluster.run(leader, "start");
@@ -43,5 +46,13 @@ final class MembershipGoldenIT {
             cluster.run(survivor, "update-peer-url -y");
             cluster.verify();
         }
+    }
+
+    /** Waits for the agent's cached copy of the record, which lags while its watch moves to another member. */
+    private static void awaitNoDisruption(Node node) {
+        Await.until(
+                "the disruption record is deleted",
+                GoldenCluster.TIMEOUT,
+                () -> node.agent().client().health().disruption() == null);
     }
 }

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.etcd.ClusterId;

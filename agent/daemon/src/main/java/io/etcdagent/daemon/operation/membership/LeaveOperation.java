@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.membership;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
