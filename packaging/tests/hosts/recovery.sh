@@ -29,11 +29,11 @@ roll_back() {
     [ "$leader" != "$name" ] || { log "$name is the leader: stopping it would cause an election"; return 1; }
     initial_term=$(leader_and_term "$leader") && [ -n "$initial_term" ] || return 1
     on_host "$name" systemctl stop etcd || return 1
-    for directory; do on_host "$name" cp -aT "$directory" "/var/lib/snapshot-${directory##*/}" || return 1; done
+    for directory; do on_host "$name" cp -aT "$directory" "/var/lib/snapshot${directory//\//-}" || return 1; done
     on_host "$name" systemctl start etcd && await 60 member_is_healthy "$name" || return 1
     write_filler_keys "$leader" && await 60 has_applied "$name" "$(status_field "$leader" raftAppliedIndex)" || return 1
     on_host "$name" systemctl stop etcd || return 1
-    for directory; do replace_directory "$name" "$directory" "/var/lib/snapshot-${directory##*/}" || return 1; done
+    for directory; do replace_directory "$name" "$directory" "/var/lib/snapshot${directory//\//-}" || return 1; done
     start_and_await_panic "$name" || return 1
     [ "$(leader_and_term "$leader")" = "$initial_term" ] || { log "the leader changed during the rollback"; return 1; }
 }
