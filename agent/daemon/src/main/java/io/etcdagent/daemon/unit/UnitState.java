@@ -64,6 +64,10 @@ public record UnitState(
         return activeState == ActiveState.ACTIVATING && subState.startsWith("auto-restart");
     }
 
+    /** Returns whether etcd has failed and systemd is restarting it, or is about to. */
+    public boolean isInRestartLoop() {
+        return isAutoRestarting() || (activeState == ActiveState.ACTIVATING && restarts > 0);
+    }
     /** Describes the automatic restarts since the last explicit start, or returns empty if there were none. */
     public Optional<String> describeRestarts() {
         if (isAutoRestarting() || (restarts > 0 && !isActive())) {

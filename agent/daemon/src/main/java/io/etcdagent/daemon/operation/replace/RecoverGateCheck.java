@@ -32,6 +32,10 @@ import org.jspecify.annotations.Nullable;
 /** Evaluates the gates of one recovery. Not thread-safe. */
 final class RecoverGateCheck implements OperationGates {
 
+    /** Bounds the wait for a quiet moment between two runs of an etcd that systemd keeps restarting. */
+    private static final Duration RESTART_LOOP_TIMEOUT = Duration.ofSeconds(10);
+
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
     private final GateCheck stopGates;
@@ -74,8 +78,43 @@ final class RecoverGateCheck implements OperationGates {
         return evaluate(request, observation, lockState, recordState, diagnose(observation));
     }
 
+    /**
+     * {@inheritDoc}
+     *
+     * <p>In a restart loop, etcd briefly listens and writes to its data before it fails again. An evaluation that overlaps such a run sees a live member or changed files, so it is repeated between two runs.
+     */
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
+        FailureCause knownCause = failureCause;
+        List<GateView> gates = evaluateOnce(run, claim, recordWritten);
+        Deadline deadline = run.time().after(RESTART_LOOP_TIMEOUT);
+        try {
+            while (hasLocalFailure(gates) && !deadline.isExpired()) {
+                UnitState before = localEtcd.unit().state();
+                if (!before.isInRestartLoop()) {
+                    break;
+                }
+                run.sleep(POLL_INTERVAL);
+                failureCause = knownCause;
+                gates = evaluateOnce(run, claim, recordWritten);
+                if (before.isAutoRestarting() && before.equals(localEtcd.unit().state())) {
+                    break;
+                }
+            }
+        } catch (UnitException ignored) {
+            // The failed gates refuse the recovery.
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        return gates;
+    }
+
+    private static boolean hasLocalFailure(List<GateView> gates) {
+        return Gate.failed(gates).stream()
+                .anyMatch(gate -> gate.is(GateId.MEMBER_DEAD) || gate.is(GateId.DATA_UNUSABLE));
+    }
+
+    private List<GateView> evaluateOnce(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         HealthObservation observation = observer.observe();
         LockState lockState = stopGates.heldLockState(claim);
         RecordState recordState = stopGates.recordStateUnderLock(run, recordWritten, run.node()::owns);
