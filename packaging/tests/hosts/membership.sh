@@ -24,7 +24,10 @@ scenario_replace_dead_host() {
     local dead
     dead=$(first_follower)
     expected_down=("$dead")
-    assert create_spare_host && host_destroy "$dead" && assert join_cluster "$spare" "$dead"
+    assert create_spare_host && host_destroy "$dead" || return 1
+    # A lost host cannot be told from a partitioned one, so the operator has to confirm the loss.
+    assert exits_with 3 ctl "$spare" join "$(client_url "$(leader_host)")" --replace "$dead" --yes && assert output_contains '--override host-lost' &&
+        assert join_cluster "$spare" "$dead" --override host-lost --reason 'host destroyed'
 }
 
 # The replaced member is the leader. The new host has the data of the cluster that Debian's package bootstraps.
@@ -32,8 +35,10 @@ scenario_replace_live_host() {
     local leader
     leader=$(leader_host)
     expected_down=("$leader")
-    assert create_spare_host bootstrapped && assert join_cluster "$spare" "$leader" &&
-        assert on_host "$spare" sh -c 'ls /var/lib/etcd/default/member.*/snap/db >/dev/null' && host_destroy "$leader"
+    assert create_spare_host bootstrapped && assert exits_with 3 ctl "$spare" join "$(client_url "$leader")" --yes &&
+        assert output_contains 'systemctl stop etcd' && assert on_host "$spare" systemctl stop etcd || return 1
+    assert join_cluster "$spare" "$leader" && assert on_host "$spare" sh -c 'ls /var/lib/etcd/default/member.*/snap/db >/dev/null' &&
+        assert exits_with 0 ctl "$leader" leave --yes && assert on_host "$leader" test ! -e "$(data_directory)/member" && host_destroy "$leader"
 }
 
 scenario_change_address() {
@@ -46,11 +51,12 @@ scenario_change_address() {
     assert host_change_address "$name" "$new_address" && assert install_certificates "$name" &&
         assert on_host "$name" sed -i "s/$old_address/$new_address/g" /etc/default/etcd || return 1
     set_cluster_hosts "${cluster_hosts[@]}"
-    assert await 60 health_mentions "$name" 'etcd-agentctl update-peer-url' && assert exits_with 0 ctl "$name" update-peer-url --yes &&
+    assert await 60 health_mentions "$name" 'etcd-agentctl update-peer-url' && assert exits_with 0 ctl "$name" update-peer-url --yes --settle 0 &&
         assert exits_with 0 member_list && assert output_contains "$old_id, started, $name, https://$new_address:2380, https://$new_address:2379" &&
         assert await_idle_cluster && assert [ "$(main_pid "$name" etcd-agent)" = "$old_pid" ]
 }
 
+client_url() { printf 'https://%s:2379\n' "$(host_address "$1")"; }
 health_mentions() { ctl "$1" health 2>&1 | grep -F "$2" >/dev/null; }
 
 # create_spare_host [bootstrapped]: boots a host with an agent, and stores its name in $spare. Any start of its etcd
@@ -68,12 +74,12 @@ create_spare_host() {
     install_agent "$spare"
 }
 
-# join_cluster HOST [REPLACED]: joins through a member that stays in the cluster.
+# join_cluster HOST [REPLACED OPTION…]: joins through a member that stays in the cluster.
 join_cluster() {
     local name old_files
     for name in "${cluster_hosts[@]}"; do [ "$name" = "${2:-}" ] || break; done
     old_files=$(unit_files "$1")
-    exits_with 0 ctl "$1" join "https://$(host_address "$name"):2379" ${2:+--replace "$2"} --yes --settle 0 || return 1
+    exits_with 0 ctl "$1" join "$(client_url "$name")" ${2:+--replace "$2"} "${@:3}" --yes --settle 0 || return 1
     set_cluster_hosts "${cluster_hosts[@]}" "$1"
     [ $# = 1 ] || forget_member "$2" || return 1
     assert is_healthy_voter "$1" && assert hashes_are_equal && assert [ "$(unit_files "$1")" = "$old_files" ]

@@ -31,10 +31,10 @@ scenario_power_cuts_during_recover() {
 # The new host may serve the cluster that its package bootstrapped, as long as it has that data.
 scenario_power_cuts_during_join() {
     local old_members endpoint old_hosts=("${cluster_hosts[@]}")
-    endpoint=https://$(host_address "${cluster_hosts[0]}"):2379
+    endpoint=$(client_url "${cluster_hosts[0]}")
     old_members=$(member_list)
-    assert create_spare_host bootstrapped && assert install_cut_points "$spare" || return 1
-    other_cluster_id=$(printf '%x' "$(on_host "$spare" etcdctl endpoint status -w json | sed -n 's/.*"cluster_id":\([0-9]*\).*/\1/p')")
+    assert create_joining_host || return 1
+    other_cluster_id=$(printf '%x' "$(status_field "$spare" cluster_id)")
     while :; do
         assert run_with_power_cuts "$spare" join "$endpoint" --yes --settle 0 || return 1
         if [ "$(member_list)" = "$old_members" ]; then
@@ -46,11 +46,13 @@ scenario_power_cuts_during_join() {
         [ "$cuts" -gt 0 ] || break
         # Start over with a new host that keeps the list of cut points.
         assert cp "$(host_root "$spare")$cut_points_file" "$hosts_work/cut-points" && assert discard_member "$spare" &&
-            assert create_spare_host bootstrapped && assert install_cut_points "$spare" || return 1
+            assert create_joining_host || return 1
         cat "$hosts_work/cut-points" >"$(host_root "$spare")$cut_points_file"
     done
     assert was_cut_after_move && assert discard_member "$spare"
 }
+
+create_joining_host() { create_spare_host bootstrapped && on_host "$spare" systemctl restart etcd && install_cut_points "$spare"; }
 
 discard_member() {
     await 60 etcdctl_on "${cluster_hosts[0]}" member remove "$(member_id "$1")" >/dev/null 2>&1 && host_destroy "$1" && forget_member "$1"
