@@ -1,7 +1,6 @@
 package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -20,10 +19,13 @@ import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.FileTree;
+import io.etcdagent.testkit.LoopbackAddresses;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import io.etcdagent.testkit.Workload;
 import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.ServerSocket;
 import java.net.URI;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -186,13 +188,14 @@ final class RecoverIT {
     }
 
     /** Starts a recovery and kills the agent at the given fault point. */
-    private void recoverAndKillAt(String point) {
+    private String recoverAndKillAt(String point) {
         points.arm(point);
-        submitWithRetry(FORCED_RECOVER);
+        String operationId = submitWithRetry(FORCED_RECOVER);
         points.awaitReached();
         target.kill();
         agents.revokeLocks();
         points.disarm();
+        return operationId;
     }
 
     private void restartAndAwaitRecovery() {
@@ -258,7 +261,7 @@ final class RecoverIT {
                 "the member serves linearizable reads", TIMEOUT, () -> new Etcdctl(target.endpoint()).revision() > 0);
     }
 
-    /** Each agent process resumes where the previous one was killed. The new member is also removed externally once. */
+    /** Each agent process resumes where the previous one was killed. */
     @Test
     @Tag("long")
     void recover_agentKilledAfterRemoval_resumesInEachPhase() throws Exception {
@@ -267,7 +270,7 @@ final class RecoverIT {
         restartAs(FAULT_INJECTING_AGENT);
         breakEtcd();
         recoverAndKillAt("remove.after");
-        String removedId = "";
+
         for (String point : List.of(
                 "add.before",
                 "add.after",
@@ -285,17 +288,64 @@ final class RecoverIT {
             points.arm(point);
             target.start(FAULT_INJECTING_AGENT);
             points.awaitReached();
-            if (point.equals("verify.after")) {
-                removedId = memberId();
-                removeMember(removedId);
-            }
+
             target.kill();
         }
         points.disarm();
         restartAndAwaitRecovery();
 
-        assertFalse(List.of(oldMemberId, removedId).contains(memberId()));
-        assertEquals(movedCount + 2, movedDataDirectories().size(), "the data of both replaced members must be kept");
+        assertNotEquals(oldMemberId, memberId());
+        assertEquals(movedCount + 1, movedDataDirectories().size());
+    }
+
+    /** The operator may have given up on the host and replaced it, so it must not add itself again. */
+    @Test
+    @Tag("long")
+    void recover_newMemberRemovedWhileAgentDown_failsAndCanBeRepeated() throws Exception {
+        restartAs(FAULT_INJECTING_AGENT);
+        breakEtcd();
+        String operationId = recoverAndKillAt("verify.after");
+        removeMember(memberId());
+        target.start();
+        target.awaitResponding();
+
+        assertEndsWithoutMember(operationId);
+        OperationView result = target.awaitResult(submitWithRetry(RECOVER));
+        assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+    }
+
+    @Test
+    @Tag("long")
+    void recover_peerPortInUse_removesLearnerAndCanBeRepeated() throws Exception {
+        target.runToSuccess(OperationKind.STOP);
+        points.arm("add.before");
+        String operationId = submitWithRetry(FORCED_RECOVER);
+        points.awaitReached();
+        try (ServerSocket peerPort = new ServerSocket()) {
+            peerPort.bind(new InetSocketAddress(target.endpoint().getHost(), LoopbackAddresses.PEER_PORT));
+            points.disarm();
+            assertEndsWithoutMember(operationId);
+        }
+
+        OperationView result = target.awaitResult(submitWithRetry(RECOVER));
+        assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+    }
+
+    private void assertEndsWithoutMember(String operationId) throws Exception {
+        Await.until(
+                "the recovery has failed",
+                TIMEOUT,
+                () -> target.client().operation(operationId).state(),
+                OperationState.FAILED::equals);
+        Await.until(
+                "the record is removed",
+                TIMEOUT,
+                () -> new Etcdctl(agents.leader().endpoint()).keys("/etcd-agent/disruption"),
+                List::isEmpty);
+        assertEquals(2, members().size());
+        assertTrue(new DataDirectory(target.dataDirectory(), Optional.empty())
+                .startBlockReason()
+                .isPresent());
     }
 
     @Test

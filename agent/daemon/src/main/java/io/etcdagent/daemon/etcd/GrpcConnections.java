@@ -13,6 +13,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
@@ -41,6 +43,7 @@ public final class GrpcConnections implements EtcdConnections {
     private final Executor executor;
     private final Optional<ClientTls> tls;
     private final Credentials credentials;
+    private final Set<EtcdChannel> loginChannels = ConcurrentHashMap.newKeySet();
 
     // Guarded by this.
     private final Map<URI, GrpcEtcdConnection> connections = new HashMap<>();
@@ -82,7 +85,7 @@ public final class GrpcConnections implements EtcdConnections {
         // Skip the login, because password hashing is expensive for etcd. A permission error also proves connectivity.
         Credentials anonymous = new Credentials(Optional.empty(), Optional.empty(), credentials.prefix());
         try {
-            new GrpcEtcdConnection(endpoint, channel, anonymous).status(timeout);
+            new GrpcEtcdConnection(endpoint, channel, anonymous, loginChannels).status(timeout);
         } catch (EtcdException e) {
             if (e.kind() == EtcdException.Kind.UNREACHABLE || e.kind() == EtcdException.Kind.TIMEOUT) {
                 throw e;
@@ -99,7 +102,7 @@ public final class GrpcConnections implements EtcdConnections {
         if (closed) {
             channel.close();
         }
-        return new GrpcEtcdConnection(endpoint, channel, credentials);
+        return new GrpcEtcdConnection(endpoint, channel, credentials, loginChannels);
     }
 
     /**

@@ -67,6 +67,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -105,10 +106,10 @@ final class GrpcEtcdConnection implements EtcdConnection {
      */
     private record CachedCluster(ManagedChannel channel, ClusterId cluster) {}
 
-    GrpcEtcdConnection(URI endpoint, EtcdChannel channel, Credentials credentials) {
+    GrpcEtcdConnection(URI endpoint, EtcdChannel channel, Credentials credentials, Set<EtcdChannel> loginChannels) {
         this.endpoint = endpoint;
         this.channel = channel;
-        this.rpc = new RpcInvoker(endpoint, channel, credentials);
+        this.rpc = new RpcInvoker(endpoint, channel, credentials, loginChannels);
         this.keyPrefix = credentials.prefix();
     }
 

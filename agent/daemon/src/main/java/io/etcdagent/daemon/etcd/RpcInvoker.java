@@ -20,6 +20,7 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.ReentrantLock;
@@ -40,6 +41,10 @@ final class RpcInvoker {
     private static final int DEFAULT_MAX_RESPONSE_BYTES = 4 << 20;
 
     private final EtcdChannel channel;
+
+    /** The channels of all members that have accepted a login. Shared by the invokers of one agent. */
+    private final Set<EtcdChannel> loginChannels;
+
     private final Optional<EtcdLogin> login;
     private final GrpcErrorMapper errors;
     private final ReentrantLock loginLock = new ReentrantLock();
@@ -50,7 +55,8 @@ final class RpcInvoker {
     /** Whether the member rejected the current token, or an unauthenticated call. */
     private volatile boolean tokenRejected;
 
-    RpcInvoker(URI endpoint, EtcdChannel channel, Credentials credentials) {
+    RpcInvoker(URI endpoint, EtcdChannel channel, Credentials credentials, Set<EtcdChannel> loginChannels) {
+        this.loginChannels = loginChannels;
         this.channel = channel;
         this.login = credentials.login();
         this.errors = new GrpcErrorMapper(endpoint, credentials);
@@ -201,9 +207,7 @@ final class RpcInvoker {
                     .setName(user.user())
                     .setPassword(user.password())
                     .build();
-            String newToken = ClientCalls.blockingUnaryCall(
-                            channel.get(), AuthGrpc.getAuthenticateMethod(), callOptions(deadline), request)
-                    .getToken();
+            String newToken = authenticate(request, deadline);
             token = newToken;
             tokenRejected = false;
             return newToken;
@@ -212,5 +216,41 @@ final class RpcInvoker {
         } finally {
             loginLock.unlock();
         }
+    }
+
+    /**
+     * Obtains a token. A learner does not serve logins, although its status may require one, but it accepts the tokens that
+     * the other members issue (isRPCSupportedForLearner in api/v3rpc/util.go).
+     */
+    private String authenticate(AuthenticateRequest request, Deadline deadline) throws EtcdException {
+        StatusRuntimeException refusal;
+        try {
+            String newToken = authenticate(channel, request, deadline);
+            loginChannels.add(channel);
+            return newToken;
+        } catch (StatusRuntimeException e) {
+            if (!String.valueOf(e.getStatus().getDescription()).contains("not supported for learner")) {
+                throw e;
+            }
+            refusal = e;
+        }
+        loginChannels.remove(channel);
+        for (EtcdChannel voterChannel : loginChannels) {
+            try {
+                return authenticate(voterChannel, request, deadline);
+            } catch (StatusRuntimeException | EtcdException e) {
+                // An unreachable member must not use up the deadline of the next attempt as well.
+                loginChannels.remove(voterChannel);
+                refusal.addSuppressed(e);
+            }
+        }
+        throw refusal;
+    }
+
+    private static String authenticate(EtcdChannel member, AuthenticateRequest request, Deadline deadline)
+            throws EtcdException {
+        return ClientCalls.blockingUnaryCall(
+                        member.get(), AuthGrpc.getAuthenticateMethod(), callOptions(deadline), request)
+                .getToken();
     }
 }

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.time.Instant;
@@ -488,6 +489,13 @@ public final class OperationRun {
             result = result.withPendingCleanup(e.getMessage());
         }
         return result;
+    }
+
+    /** Ends an operation that has already cleaned up after a failure. If the checkpoint cannot be written, it is resumed. */
+    public OperationResult fail(Notice notice) {
+        checkpoint = checkpoint.withState(OperationState.FAILED);
+        store.tryWrite(checkpoint);
+        return OperationResult.of(OperationState.FAILED, notice);
     }
 
     /**

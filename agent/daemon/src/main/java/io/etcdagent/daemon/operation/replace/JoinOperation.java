@@ -314,13 +314,9 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             return replacement.unfinishedResult(cause);
         }
-        // Found by its peer URL, because the response to the addition may have been lost.
-        Optional<Member> newMember = new ReplacementContext(
-                        localEtcd.configuredMember().orElseThrow(), cluster)
-                .newMember(replacement.plan());
-        // The quorum may depend on a voter, and a promotion that has timed out may still take effect.
-        if (run.checkpoint().phase() == Phase.PROMOTE
-                || newMember.filter(member -> !member.learner()).isPresent()) {
+
+        Optional<Member> newMember = replacement.findNewMember(cluster);
+        if (!replacement.canRemove(newMember)) {
             return replacement.unfinishedResult(cause);
         }
         try {

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -43,7 +44,6 @@ public class MemberData {
 
     /**
      * Creates an instance without accessing the disk.
-     *
      * @param directory etcd's data directory, or empty if etcd's settings are unavailable
      * @param stateDirectory the agent's state directory, which must exist; snapshots are stored below it
      */
@@ -55,7 +55,7 @@ public class MemberData {
     /**
      * Checks whether the data can be moved aside and whether there is enough space for a new member. Changes nothing.
      *
-     * * @param maxDbSize the size of the largest database file of the other members, in bytes
+     * @param maxDbSize the size of the largest database file of the other members, in bytes
      */
     public DataState check(long maxDbSize) {
         return check(maxDbSize, maxDbSize, "After fixing this, run: etcd-agentctl recover --dry-run");
@@ -115,6 +115,32 @@ public class MemberData {
                 .orElse(List.of());
     }
 
+    /** Removes the start barrier if the operation has created it. A failure is only logged, because the preflight reports it. */
+    void removeBarrier(String operationId) {
+        try {
+            if (directory.isPresent() && directory.get().isStartBlockedBy(operationId)) {
+                directory.get().unblockStart();
+            }
+        } catch (IOException e) {
+            log.warn("Cannot remove the start barrier: {}", e.toString());
+        }
+    }
+
+    /**
+     * Installs the staged data of a replacement that was interrupted while doing so. This needs no quorum, and makes the
+     * data available to a rebuild, for which it may be the latest copy.
+     */
+    void completeInstallation(OperationCheckpoint checkpoint) {
+        try {
+            if (checkpoint.phase() == Phase.MOVE_ASIDE && directory().hasStagedData()) {
+                directory().installStaged(oldDataSuffix(checkpoint));
+                directory().deleteStaging();
+            }
+        } catch (IOException e) {
+            log.warn("Cannot install the staged data: {}", e.toString());
+        }
+    }
+
     /** Returns why etcd is prevented from starting, or empty if it is not or that cannot be determined. */
     Optional<String> startBlockReason() {
         try {
@@ -146,7 +172,6 @@ public class MemberData {
 
     /**
      * Takes and verifies a snapshot of a member, and stores it where only the agent's user can read it.
-     *
      * @param name the file name without its extension
      * @param onProgress called whenever data is received
      */

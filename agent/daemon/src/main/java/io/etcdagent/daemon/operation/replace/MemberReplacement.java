@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -46,13 +47,14 @@ import org.slf4j.LoggerFactory;
  * The irreversible part of a recovery: removes the dead member and adds a new one, which copies its data from the
  * others. Every step is idempotent, so a restarted agent can resume at the phase in the checkpoint.
  *
- * * <ul>
+ * <ul>
  *   <li>From {@link Phase#REMOVE} until the new data is installed, a start barrier makes the unit exit, whoever starts
  *       it. It therefore never bootstraps a cluster, and never runs beside the {@link StagingEtcd}.
  *   <li>The old data stays in place until the new data is complete.
  *   <li>A member never loses its log: the leader assumes that a member keeps the entries it has acknowledged, and
  *       crashes it otherwise. After an interrupted bootstrap, the learner is removed before its data is deleted.
  *   <li>Once the local WAL belongs to the new member, it is never moved, regardless of who added that member.
+ *   <li>A failed attempt ends the operation unless the new member may be a voter. The learner and the disruption record are then removed, so that this host does not block the rest of the cluster.
  * </ul>
  */
 final class MemberReplacement {
@@ -178,6 +180,12 @@ final class MemberReplacement {
     OperationResult start(ReplacementPlan plan) throws InterruptedException {
         setPlan(plan);
         try {
+            blockStartIfEmpty();
+        } catch (IOException e) {
+            // The next step places the barrier again and reports a failure.
+            log.warn("Cannot block the start of etcd: {}", e.toString());
+        }
+        try {
             run.advanceDurably(
                     Phase.REMOVE,
                     extension.isPresent() && plan.removed().isEmpty()
@@ -194,7 +202,7 @@ final class MemberReplacement {
     /** Continues at the phase in the checkpoint. */
     OperationResult resume() throws InterruptedException {
         try {
-            startOverIfRemoved();
+            requireNotRemoved();
             if (isBefore(Phase.START)) {
                 // From the start phase on, only MemberStart arms the timer. If the agent cannot start etcd, the timer
                 // must fire instead of being postponed by every attempt.
@@ -225,7 +233,53 @@ final class MemberReplacement {
     }
 
     private OperationResult handleFailure(String cause) throws InterruptedException {
-        return extension.isPresent() ? extension.get().handleFailure(cause) : unfinishedResult(cause);
+        return extension.isPresent() ? extension.get().handleFailure(cause) : failOrRetry(cause);
+    }
+
+    /** Ends a recovery that has removed the dead member but cannot add a new one. Another recovery can follow. */
+    private OperationResult failOrRetry(String cause) throws InterruptedException {
+        ClusterView cluster = observer.observeCluster();
+        if (cluster.members().isEmpty() || cluster.isListStale()) {
+            return unfinishedResult(cause);
+        }
+        Optional<Member> newMember = findNewMember(cluster);
+        if (plan().removed().flatMap(cluster::find).isPresent() || !canRemove(newMember)) {
+            return unfinishedResult(cause);
+        }
+        try {
+            DataDirectory data = memberData.directory();
+            stopAndBlockStart(data, "Recovery " + run.id() + " failed, so this host has no member.");
+            if (newMember.isPresent()) {
+                removeLearner(newMember.get());
+            }
+            data.deleteStaging();
+            localEtcd.unit().rescueTimer().disarm();
+            run.removeRecord();
+        } catch (RetryLaterException | IOException | UnitException | CoordinationException e) {
+            return unfinishedResult(cause).withDetail("Cannot clean up: " + e.getMessage());
+        }
+        return run.fail(Notice.of("Recovery failed. This host has no member, and etcd is blocked from starting.")
+                .withDetail(cause)
+                .withDetail(observer.observeCluster().failureTolerance().describe())
+                .withNext("After fixing the cause", "etcd-agentctl recover"));
+    }
+
+    /**
+     * Returns the member that was added for this node. It is also looked up by peer URL, because the response to the addition
+     * may have been lost.
+     */
+    Optional<Member> findNewMember(ClusterView cluster) {
+        return plan().added()
+                .flatMap(cluster::find)
+                .or(() -> localEtcd
+                        .configuredMember()
+                        .flatMap(member -> new ReplacementContext(member, cluster).newMember(plan())));
+    }
+
+    /** The quorum may depend on a voter, and a promotion that has timed out may still take effect. */
+    boolean canRemove(Optional<Member> newMember) {
+        return newMember.isEmpty()
+                || (newMember.get().learner() && run.checkpoint().phase() != Phase.PROMOTE);
     }
 
     /**
@@ -235,16 +289,18 @@ final class MemberReplacement {
      */
     private List<Member> replaceData(DataDirectory data) throws RetryLaterException, IOException, InterruptedException {
         if (run.checkpoint().phase() == Phase.MOVE_ASIDE && data.hasStagedData()) {
-            stopAndBlockStart(data);
+            stopAndBlockStart(data, blockReason());
             installStagedData(data);
         } else if (hasJoined(data)) {
             data.unblockStart();
         } else {
-            stopAndBlockStart(data);
+            stopAndBlockStart(data, blockReason());
             removeDeadMember();
+            advanceDurably(Phase.ADD, "adding this node to the cluster");
+            removeInterruptedLearner(data);
             // Read before the addition. Without learners, a second member takes the quorum until it has started.
             String initialCluster = awaitContext().initialCluster();
-            List<Member> downVoters = addNewMember(data);
+            List<Member> downVoters = addNewMember();
             if (!downVoters.isEmpty()) {
                 return downVoters;
             }
@@ -253,7 +309,7 @@ final class MemberReplacement {
             }
             bootstrap(data, initialCluster);
             advanceDurably(Phase.MOVE_ASIDE, "installing the new data");
-            stopAndBlockStart(data);
+            stopAndBlockStart(data, blockReason());
             installStagedData(data);
         }
         data.deleteStaging();
@@ -290,13 +346,11 @@ final class MemberReplacement {
 
     // ---- remove the dead member ----
 
-    /** Starts over if the new member was removed externally. A removed member can never rejoin. */
-    private void startOverIfRemoved() throws RetryLaterException, InterruptedException {
-        if (isBefore(Phase.ADD) || !awaitContext().wasNewMemberRemoved(plan())) {
-            return;
+    /** Fails if an operator has removed the new member, who may have replaced this host in the meantime. */
+    private void requireNotRemoved() throws RetryLaterException, InterruptedException {
+        if (awaitContext().wasNewMemberRemoved(plan())) {
+            throw new RetryLaterException(run.node().label() + " was removed from the cluster while joining.");
         }
-        setPlan(plan().withAdded(null));
-        advanceDurably(Phase.REMOVE, run.node().label() + " was removed while joining, so a new member will be added");
     }
 
     /**
@@ -323,11 +377,21 @@ final class MemberReplacement {
         run.switchToMember(member.id());
     }
 
+    private String blockReason() {
+        return run.checkpoint().kind().displayName() + " " + run.id() + " has not installed the new data yet.";
+    }
+
+    /** Places the start barrier early if etcd has no WAL, because etcd would bootstrap a cluster at its next start. */
+    void blockStartIfEmpty() throws IOException {
+        DataDirectory data = memberData.directory();
+        if (data.readMetadata().isEmpty() && data.startBlockReason().isEmpty()) {
+            data.blockStart(run.id(), blockReason());
+        }
+    }
+
     /** The barrier comes first, because a reboot, the rescue timer or an operator can start the unit at any time. */
-    private void stopAndBlockStart(DataDirectory data) throws RetryLaterException, IOException {
-        data.blockStart(
-                run.id(),
-                run.checkpoint().kind().displayName() + " " + run.id() + " has not installed the new data yet.");
+    private void stopAndBlockStart(DataDirectory data, String reason) throws RetryLaterException, IOException {
+        data.blockStart(run.id(), reason);
         try {
             localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
@@ -362,11 +426,8 @@ final class MemberReplacement {
     // ---- add the new member ----
 
     /** Adds this node to the cluster. Returns the down voters that prevent this, or an empty list on success. */
-    private List<Member> addNewMember(DataDirectory data)
-            throws RetryLaterException, IOException, InterruptedException {
+    private List<Member> addNewMember() throws RetryLaterException, InterruptedException {
         List<Member> downVoters = new ArrayList<>();
-        advanceDurably(Phase.ADD, "adding this node to the cluster");
-        removeInterruptedLearner(data);
         retry("add the new member", () -> {
             ReplacementContext context = awaitContext();
             Optional<Member> existingMember = context.newMember(plan());
@@ -374,6 +435,11 @@ final class MemberReplacement {
             if (existingMember.isPresent()) {
                 addedMember = existingMember.get();
             } else {
+                // A join may reuse the name of a live member that it replaces.
+                Optional<String> conflict = context.findConflict();
+                if (conflict.isPresent() && extension.isEmpty()) {
+                    throw new RetryLaterException(conflict.get());
+                }
                 List<URI> urls = context.configuredMember().peerUrls();
                 boolean asLearner = context.supportsLearners();
                 try {
@@ -401,8 +467,11 @@ final class MemberReplacement {
      */
     private void removeInterruptedLearner(DataDirectory data)
             throws RetryLaterException, IOException, InterruptedException {
-        Member member = awaitContext().newMember(plan()).orElse(null);
-        if (member == null || (!member.isStarted() && !belongsTo(data.staging(), member))) {
+        ReplacementContext context = awaitContext();
+        Member member = findNewMember(context.cluster()).orElse(null);
+        // The peer URL in the settings may have been corrected since the member was added.
+        boolean hasCurrentUrl = context.newMember(plan()).isPresent();
+        if (member == null || (hasCurrentUrl && !member.isStarted() && !belongsTo(data.staging(), member))) {
             return;
         }
         if (!member.learner()) {
@@ -412,9 +481,11 @@ final class MemberReplacement {
             }
             throw new RetryLaterException(
                     member.label()
-                            + " has this node's peer URL, but its data is not on this host. Restore its data or remove that member.");
+                            + " was added for this node, but its data is not on this host. Restore its data or remove that member.");
         }
-        run.reportProgress("removing the learner " + member.id().hex() + " of an interrupted attempt");
+        // Checkpointed first, so that a restarted agent does not attribute the removal to an operator.
+        setPlan(plan().withAdded(null));
+        advanceDurably(Phase.ADD, "removing the learner " + member.id().hex() + " of an interrupted attempt");
         removeLearner(member);
     }
 
@@ -453,8 +524,8 @@ final class MemberReplacement {
                 .withDetail("The agent resumes the recovery once all other voters are healthy or removed.")
                 .withNext("On the host of " + labels, "etcd-agentctl diagnose")
                 .withNext(
-                        "If that host is permanently lost",
-                        "etcdctl member remove " + downVoters.get(0).id().hex());
+                        "If that host is permanently lost, run on a healthy host",
+                        "etcd-agentctl remove " + downVoters.get(0).id().hex());
     }
 
     // ---- create the new member's data ----
@@ -527,16 +598,24 @@ final class MemberReplacement {
     private void awaitCaughtUp(MemberStart memberStart) throws RetryLaterException, InterruptedException {
         run.advance(Phase.CATCH_UP, "waiting for the new member to catch up");
         CatchUp catchUp = new CatchUp(run.node().member());
+        Deadline settleDeadline = null;
         Deadline nextProgressReport = run.time().after(PROGRESS_INTERVAL);
         Deadline deadline = newDeadline();
         while (true) {
             run.sleep(POLL_INTERVAL);
-            CatchUp.Progress progress = catchUp.update(observer.observeCluster(), memberData.sizeBytes());
-            if (progress.done()) {
+            ClusterView cluster = observer.observeCluster();
+            CatchUp.Progress progress = catchUp.update(cluster, memberData.sizeBytes());
+            if (!progress.done()) {
+                settleDeadline = null;
+            } else if (settleDeadline == null) {
+                settleDeadline = run.time().after(settleTimeBeforePromotion(cluster));
+                deadline = run.time().after(settleTimeBeforePromotion(cluster).plus(lifecycle.verifyTimeout()));
+            }
+            if (settleDeadline != null && settleDeadline.isExpired()) {
                 return;
             }
             memberStart.ensureRunning();
-            if (progress.progressed()) {
+            if (progress.progressed() && settleDeadline == null) {
                 deadline = newDeadline();
             }
             if (deadline.isExpired()) {
@@ -551,6 +630,15 @@ final class MemberReplacement {
         }
     }
 
+    /**
+     * Returns how long a learner must keep responding before its promotion. The second voter becomes part of every quorum, so
+     * a unit that fails soon after its start would take the cluster down.
+     */
+    private Duration settleTimeBeforePromotion(ClusterView cluster) {
+        int voters = cluster.members().map(list -> list.voters().size()).orElse(1);
+        return voters == 1 ? Duration.ofMillis(run.checkpoint().settleMillis()) : Duration.ZERO;
+    }
+
     private Optional<String> lastLogLine() {
         try {
             return localEtcd.unit().logTail(1).stream().findFirst();
@@ -563,13 +651,18 @@ final class MemberReplacement {
         run.advance(Phase.PROMOTE, "promoting " + run.node().label() + " to a voter");
         MemberId id = run.node().member();
         retry("promote the new member", () -> {
-            Member entry = awaitContext()
-                    .cluster()
-                    .find(id)
+            ClusterView cluster = awaitContext().cluster();
+            Member entry = cluster.find(id)
                     .orElseThrow(() -> new RetryLaterException(
                             run.node().label() + " was removed from the cluster while joining."));
             if (entry.learner()) {
-                etcd.call(CALL_TIMEOUT, (member, timeout) -> member.promoteMember(id, timeout));
+                // With authentication, a follower cannot forward the request before etcd 3.5.28 and 3.6.6.
+                URI leader = cluster.observations().stream()
+                        .filter(MemberObservation::isLeader)
+                        .flatMap(observation -> observation.endpoint().stream())
+                        .findFirst()
+                        .orElseThrow(() -> new EtcdException(EtcdException.Kind.NO_LEADER, "no leader is reachable"));
+                connections.get(leader).promoteMember(id, CALL_TIMEOUT);
             }
         });
     }

@@ -112,6 +112,7 @@ final class RecoverOperation extends Operation {
                     ? rebuildDetector.newerDataWarning(cluster)
                     : Optional.empty();
             warning.ifPresent(run::reportProgress);
+            blockStartIfEmpty();
             takeSnapshot();
             writeOrReuseRecord();
             if (!run.wasKeptDown()) {
@@ -131,6 +132,7 @@ final class RecoverOperation extends Operation {
             OperationResult result = replacement.start(plan);
             return warning.isPresent() ? withDataWarning(result, warning.get()) : result;
         } catch (OperationAbortedException e) {
+            memberData.removeBarrier(run.id());
             OperationResult result = procedure.undo(run, e);
             stop.releaseLock();
             if (!result.unfinished()) {
@@ -195,6 +197,15 @@ final class RecoverOperation extends Operation {
             run.reportProgress("stopping etcd, which still belongs to the old cluster");
             stopEtcd();
             stoppedOldMember = true;
+        }
+    }
+
+    /** The snapshot can take minutes, during which a reboot would start the unit without data. */
+    private void blockStartIfEmpty() throws OperationAbortedException {
+        try {
+            replacement.blockStartIfEmpty();
+        } catch (IOException e) {
+            throw OperationAbortedException.failed("Cannot block the start of etcd", e);
         }
     }
 
@@ -299,10 +310,10 @@ final class RecoverOperation extends Operation {
                     OperationState.FAILED,
                     "Recovery abandoned: " + label + " was started externally and is healthy again.");
             try {
-                memberData.directory().unblockStart();
+
                 procedure.cleanUp(run.checkpoint());
                 return Optional.of(result);
-            } catch (IOException | CoordinationException | OperationStoreException e) {
+            } catch (CoordinationException | OperationStoreException e) {
                 return Optional.of(result.withPendingCleanup("Cleanup failed: " + e.getMessage()));
             }
         }

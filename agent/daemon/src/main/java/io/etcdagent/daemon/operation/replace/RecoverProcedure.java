@@ -20,6 +20,7 @@ import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.protocol.GateId;
@@ -116,10 +117,17 @@ public final class RecoverProcedure extends ReplacementProcedure {
     }
 
     @Override
+    public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
+        memberData.removeBarrier(checkpoint.operationId());
+        super.cleanUp(checkpoint);
+    }
+
+    @Override
     public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
         otherClusters.followRebuiltCluster();
         ClusterView cluster = observer.observeCluster();
         if (cluster.isListStale()) {
+            memberData.completeInstallation(checkpoint);
             // The quorum may be permanently lost, so a rebuild must still be accepted.
             return Optional.of(new PendingWork.MemberUnhealthy(
                     Notice.of("Recovery " + checkpoint.operationId() + " is waiting for a quorum.")

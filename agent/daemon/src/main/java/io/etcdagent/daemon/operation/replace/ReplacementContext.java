@@ -76,6 +76,15 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
                 .toList();
     }
 
+    /** Returns why this node must not be added, for example because another host has taken over its name. */
+    Optional<String> findConflict() {
+        return cluster.members().stream()
+                .flatMap(list -> list.members().stream())
+                .filter(member -> member.name().equals(configuredMember.name()))
+                .findFirst()
+                .map(member -> member.label() + " already has the name of this node.");
+    }
+
     /** Returns the member to remove, if it is still in the member list. */
     Optional<Member> memberToRemove(ReplacementPlan plan) {
         return plan.removed().flatMap(cluster::find);

@@ -54,11 +54,13 @@ public final class StagingEtcd {
             "tls-max-version",
             "peer-cert-allowed-cn",
             "peer-cert-allowed-hostname",
+            "feature-gates",
             "unsupported-arch");
 
     private static final List<String> COPIED_SWITCHES = List.of(
             "peer-client-cert-auth",
             "peer-auto-tls",
+            "experimental-set-member-localaddr",
             "peer-skip-client-san-verification",
             "experimental-peer-skip-client-san-verification");
 
