@@ -322,8 +322,8 @@ final class DbCommand {
         }
 
         private static List<String> format(BoltCheck.CheckResult result) {
-            String pages = result.usedPages() + " used pages, " + result.freePages() + " free pages, "
-                    + result.buckets() + " buckets and " + result.entries() + " entries";
+            String pages = result.usedPages() + " pages in use (" + result.freePages() + " free), " + result.buckets()
+                    + " buckets and " + result.entries() + " entries";
             if (result.valid()) {
                 String checksum = result.checksumValid().isEmpty() ? "" : ", and its checksum matches";
                 return NoticeLayout.format(

@@ -115,7 +115,7 @@ final class InspectCommandsTest extends CtlFixture {
     @Test
     void health_nodeWorseThanCluster_reportsNodeFirstAndExitsDegraded() throws IOException {
         UnitView unit = new UnitView("etcd.service", "systemd", "failed", "failed", null, null, 0, "exit-code");
-        NodeHealth node = node(Verdict.UNAVAILABLE, List.of("etcd.service is failed (Result: exit-code)"), unit, true);
+        NodeHealth node = node(Verdict.UNAVAILABLE, List.of("etcd.service has failed (Result: exit-code)"), unit, true);
         startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)));
 
         assertEquals(new CtlResult(5, """

@@ -39,8 +39,8 @@ final class OperationCommandsTest extends CtlFixture {
     private static final OperationEvent FINISHED = event(60, RESTART, SUCCEEDED, Phase.CLEANUP, "Restarted.");
     private static final String PROGRESS = """
             Operation op-7 (restart) on etcd-1 (1f)
-               1.1s  queue        waiting for the lock
-               3.3s  stop         stopping etcd
+               1.1s  queue         waiting for the lock
+               3.3s  stop          stopping etcd
             Restarted.
             """;
 

@@ -189,7 +189,7 @@ final class DiagnosisTest {
                 List.of(), healthy().withLog(ROLLED_BACK_LINE, SLOW_LINE, BOOTSTRAPPED_LINE, TIMED_OUT_LINE));
 
         assertTrue(diagnosis.healthy());
-        assertRuledOut(List.of(WIPED, ROLLED_BACK, NO_QUORUM, SLOW_DISK), "is healthy", diagnosis);
+        assertRuledOut(List.of(WIPED, ROLLED_BACK, NO_QUORUM, SLOW_DISK), "serves linearizable reads", diagnosis);
     }
 
     @Test

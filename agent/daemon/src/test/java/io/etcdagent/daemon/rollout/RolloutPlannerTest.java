@@ -70,7 +70,7 @@ final class RolloutPlannerTest {
 
         String detail = refusalDetails(List.of("m3")).get(0);
 
-        assertTrue(detail.startsWith("Several members are named m3."), detail);
+        assertTrue(detail.startsWith("Several members are named 'm3'."), detail);
     }
 
     @Test
