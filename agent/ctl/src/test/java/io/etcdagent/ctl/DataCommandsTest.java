@@ -81,7 +81,7 @@ final class DataCommandsTest extends CtlFixture {
         CtlResult result = ctl("leases");
 
         assertOutContains("?          ?  (no leader)\n", result);
-        assertEquals(0, assertOutContains(", 1 unknown\n", result));
+        assertEquals(0, assertOutContains(", 1 unknown).\n", result));
     }
 
     @Test
