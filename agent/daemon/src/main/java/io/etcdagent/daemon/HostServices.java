@@ -14,15 +14,12 @@ import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
-import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.EtcdHttp;
-import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
@@ -98,7 +95,11 @@ final class HostServices implements AgentCore.Extension {
                 host.probeExecutor(),
                 time);
         connectivity = new ConnectivityMonitor(
-                host.connections(), new EtcdHttp(tls, nanoClock), this::isInMaintenance, host.probeExecutor(), time);
+                host.connections(),
+                new EtcdHttp(tls, nanoClock),
+                () -> cluster.sharedState().disruption().state(),
+                host.probeExecutor(),
+                time);
         nodeMonitor = new NodeMonitor(
                 () -> NodeMonitor.Sources.of(
                         configTracker.current().endpoint(),
@@ -215,20 +216,6 @@ final class HostServices implements AgentCore.Extension {
     private ClusterView recheckRollbacks(ClusterView view, Optional<UnitState> unit) {
         return rollbacks.recheck(
                 unit.map(state -> rollbacks.recheckStartup(view, state)).orElse(view));
-    }
-
-    /**
-     * Returns whether an operator may have stopped the member for maintenance. Only a stop lasts indefinitely. Any other
-     * disruption record is stale once its member has been absent for long.
-     */
-    private boolean isInMaintenance(Member member) {
-        CachedDisruption.State record = cluster.sharedState().disruption().state();
-        if (record instanceof CachedDisruption.State.Present present) {
-            Disruption disruption = present.stored().disruption();
-            return disruption.isKeepingMemberDown()
-                    && disruption.memberId().equals(member.id().hex());
-        }
-        return !(record instanceof CachedDisruption.State.Absent);
     }
 
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */

@@ -1,12 +1,13 @@
 package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.function.Predicate;
 
 /**
  * Finds the remote members that have shown no sign of life for so long that their host may be permanently gone. The
@@ -17,14 +18,13 @@ final class AbsenceTracker {
     /** Longer than the reboot of a large server. */
     static final Duration MIN_ABSENCE = Duration.ofMinutes(15);
 
+    /** Allows for a planned reboot that installs firmware or checks file systems. */
+    static final Duration MAX_PLANNED_ABSENCE = Duration.ofHours(1);
+
     private Map<MemberId, Long> absentSinceNanos = Map.of();
 
-    /**
-     * Processes a health check, and returns the absent members with the duration of their absence.
-     *
-     * @param isInMaintenance tests whether a member is expected to be down
-     */
-    Map<MemberId, Duration> update(ClusterView view, Predicate<Member> isInMaintenance) {
+    /** Processes a health check, and returns the absent members with the duration of their absence. */
+    Map<MemberId, Duration> update(ClusterView view, CachedDisruption.State record) {
         boolean hasQuorum = !view.servingVoters().isEmpty();
         Map<MemberId, Long> updated = new HashMap<>();
         Map<MemberId, Duration> absent = new HashMap<>();
@@ -34,12 +34,28 @@ final class AbsenceTracker {
                 long since = absentSinceNanos.getOrDefault(member.id(), view.observedAtNanos());
                 updated.put(member.id(), since);
                 Duration absence = Duration.ofNanos(view.observedAtNanos() - since);
-                if (absence.compareTo(MIN_ABSENCE) >= 0 && !isInMaintenance.test(member)) {
+                if (absence.compareTo(MIN_ABSENCE) >= 0 && !mayBeInMaintenance(observation, absence, record)) {
                     absent.put(member.id(), absence);
                 }
             }
         }
         absentSinceNanos = updated;
         return Map.copyOf(absent);
+    }
+
+    /**
+     * A stop lasts until an operator ends it. Any other disruption record is stale once its host has been unreachable for
+     * long. A host that refuses connections is up, and may still be running a hook.
+     */
+    private static boolean mayBeInMaintenance(
+            MemberObservation observation, Duration absence, CachedDisruption.State record) {
+        if (!(record instanceof CachedDisruption.State.Present present)) {
+            return !(record instanceof CachedDisruption.State.Absent);
+        }
+        Disruption disruption = present.stored().disruption();
+        return disruption.memberId().equals(observation.member().id().hex())
+                && (disruption.isKeepingMemberDown()
+                        || observation.liveness() == Liveness.DEAD
+                        || absence.compareTo(MAX_PLANNED_ABSENCE) < 0);
     }
 }

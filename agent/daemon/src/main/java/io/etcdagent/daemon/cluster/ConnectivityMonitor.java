@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdHttp;
 import io.etcdagent.daemon.etcd.Member;
@@ -22,7 +23,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -59,7 +60,7 @@ public final class ConnectivityMonitor implements AutoCloseable {
 
     private final EtcdConnections connections;
     private final EtcdHttp http;
-    private final Predicate<Member> isInMaintenance;
+    private final Supplier<CachedDisruption.State> disruption;
     private final ExecutorService executor;
     private final Time time;
     private final Loop loop;
@@ -72,18 +73,18 @@ public final class ConnectivityMonitor implements AutoCloseable {
     /**
      * Creates a monitor.
      *
-     * @param isInMaintenance tests whether a member is expected to be down; must not block
+     * @param disruption returns the last known disruption record; must not block
      * @param executor needs one thread per member
      */
     public ConnectivityMonitor(
             EtcdConnections connections,
             EtcdHttp http,
-            Predicate<Member> isInMaintenance,
+            Supplier<CachedDisruption.State> disruption,
             ExecutorService executor,
             Time time) {
         this.connections = connections;
         this.http = http;
-        this.isInMaintenance = isInMaintenance;
+        this.disruption = disruption;
         this.executor = executor;
         this.time = time;
         this.loop = new Loop("connectivity", this::poll, time);
@@ -105,8 +106,10 @@ public final class ConnectivityMonitor implements AutoCloseable {
                 loop.wake();
             }
         }
+        Map<MemberId, Connectivity.Flapping> flapping = new HashMap<>(flaps.flapping(time.nanos()));
+        flapping.keySet().removeIf(id -> view.find(id).isEmpty());
         return view.toBuilder()
-                .connectivity(new Connectivity(flaps.flapping(time.nanos()), absences.update(view, isInMaintenance)))
+                .connectivity(new Connectivity(Map.copyOf(flapping), absences.update(view, disruption.get())))
                 .build();
     }
 

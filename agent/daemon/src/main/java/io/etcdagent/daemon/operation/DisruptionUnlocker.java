@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
@@ -8,9 +9,12 @@ import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -74,10 +78,11 @@ public final class DisruptionUnlocker {
         if (!force) {
             if (!local) {
                 String command = "etcd-agentctl unlock " + operationId;
-                throw refusal(Notice.of("Unlock refused: the record belongs to the agent on " + label
+                Notice notice = Notice.of("Unlock refused: the record belongs to the agent on " + label
                                 + ", whose operation may still be in progress.")
                         .withNext("On " + disruption.host() + ", run", command + " --reason TEXT")
-                        .withNext("If that host or its agent is permanently lost", command + " --force --reason TEXT"));
+                        .withNext("If that host or its agent is permanently lost", command + " --force --reason TEXT");
+                throw refusal(withAbsenceSteps(notice, disruption));
             }
             refuseIfStillDisrupted(disruption, label);
         }
@@ -88,6 +93,16 @@ public final class DisruptionUnlocker {
                 requestedBy,
                 reason,
                 disruption.describe());
+    }
+
+    private Notice withAbsenceSteps(Notice notice, Disruption disruption) {
+        ClusterView cluster = observer.observeCluster();
+        List<NextStep> steps = new ArrayList<>(notice.next());
+        cluster.members().stream()
+                .flatMap(list -> list.members().stream())
+                .filter(member -> member.id().hex().equals(disruption.memberId()))
+                .forEach(member -> steps.addAll(MemberAdvice.absenceSteps(cluster, member)));
+        return new Notice(notice.summary(), notice.details(), steps);
     }
 
     private static RequestRefusedException refusal(Notice notice) {

@@ -3,8 +3,13 @@ package io.etcdagent.daemon.cluster;
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -12,11 +17,17 @@ import org.junit.jupiter.api.Test;
 class AbsenceTrackerTest {
 
     private final AbsenceTracker tracker = new AbsenceTracker();
-    private boolean inMaintenance;
+    private CachedDisruption.State record = new CachedDisruption.State.Absent();
 
     private Map<MemberId, Duration> update(int minute, ClusterFixture cluster) {
         return tracker.update(
-                cluster.observedAt(Duration.ofMinutes(minute).toNanos()).cluster(), member -> inMaintenance);
+                cluster.observedAt(Duration.ofMinutes(minute).toNanos()).cluster(), record);
+    }
+
+    private void recordDisruption(OperationKind kind) {
+        Disruption disruption =
+                new Disruption("op-1", kind, "c1", id(3).hex(), "m3", "host3", Phase.HOOK, "", "uid 0", "");
+        record = new CachedDisruption.State.Present(new StoredDisruption(disruption, 1, 1));
     }
 
     private static ClusterFixture withHostDown() {
@@ -39,9 +50,24 @@ class AbsenceTrackerTest {
 
     @Test
     void update_memberInMaintenance_isNotReported() {
-        inMaintenance = true;
+        recordDisruption(OperationKind.STOP);
         update(0, withHostDown());
         assertEquals(Map.of(), update(600, withHostDown()));
+    }
+
+    @Test
+    void update_plannedReboot_isReportedOnceRecordIsStale() {
+        recordDisruption(OperationKind.REBOOT_LOCK);
+        update(0, withHostDown());
+        assertEquals(Map.of(), update(59, withHostDown()));
+        assertEquals(Map.of(id(3), Duration.ofHours(1)), update(60, withHostDown()));
+    }
+
+    @Test
+    void update_longHookOnReachableHost_isNotReported() {
+        recordDisruption(OperationKind.RESTART);
+        update(0, ClusterFixture.of(3).unreachable(3));
+        assertEquals(Map.of(), update(600, ClusterFixture.of(3).unreachable(3)));
     }
 
     @Test

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.cluster;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.EtcdHttp;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.TestConnections;
@@ -31,7 +32,11 @@ class ConnectivityMonitorIT {
     private final ExecutorService executor = Executors.newCachedThreadPool();
     private final TestConnections connections = TestConnections.plain();
     private final ConnectivityMonitor monitor = new ConnectivityMonitor(
-            connections, new EtcdHttp(Optional.empty(), System::nanoTime), member -> false, executor, new SystemTime());
+            connections,
+            new EtcdHttp(Optional.empty(), System::nanoTime),
+            CachedDisruption.State.Absent::new,
+            executor,
+            new SystemTime());
 
     @AfterEach
     void tearDown() {

@@ -104,6 +104,7 @@ class RollbackDetectorIT {
         try (LocalCluster cluster = LocalCluster.plain(3)) {
             createNodes(cluster);
             RollbackDetectorFixture node = nodes.get(0);
+            MemberId id = node.id();
             DataDirectorySnapshot disk = new DataDirectorySnapshot(node.member().dataDirectory());
             awaitMarkCurrent(node);
             node.member().kill();
@@ -119,7 +120,7 @@ class RollbackDetectorIT {
             Await.until(
                     "raft has logged its state", TIMEOUT, () -> node.raftStart().isPresent());
 
-            assertEquals(Set.of(node.id()), node.recheckStartup().members().keySet());
+            assertEquals(Set.of(id), node.recheckStartup().members().keySet());
         }
     }
 
