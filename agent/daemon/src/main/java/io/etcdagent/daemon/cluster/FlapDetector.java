@@ -9,6 +9,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -75,7 +76,8 @@ final class FlapDetector {
         for (MemberId id : members) {
             if (isConnected(id, statuses)) {
                 if (isInOutage(id)) {
-                    ended.add(new Outage(id, nanos, statuses.get(id).raftTerm()));
+                    ended.add(new Outage(
+                            id, nanos, Objects.requireNonNull(statuses.get(id)).raftTerm()));
                 }
                 missedSamples.remove(id);
                 reconnecting.remove(id);

@@ -89,7 +89,7 @@ public final class HostPreflight implements Preflight {
             findings.addAll(checkUnit(nextStart));
             findings.addAll(checkForceNewCluster(nextStart));
             findings.addAll(dataCheck.check(nextStart, cluster));
-            findings.addAll(checkNotRebuilt(nextStart, cluster));
+            findings.addAll(checkNotRebuilt(cluster));
             if (nextStart.isComplete()) {
                 peerSettings = peerSettings(nextStart.settings());
                 findings.addAll(checkPeerUrls(nextStart, cluster));
@@ -203,7 +203,7 @@ public final class HostPreflight implements Preflight {
      * Checks that no rebuilt cluster has replaced this member's cluster. The old members could otherwise regain a
      * quorum alongside the new cluster.
      */
-    private static List<PreflightFinding> checkNotRebuilt(NextStart nextStart, ClusterView cluster) {
+    private static List<PreflightFinding> checkNotRebuilt(ClusterView cluster) {
         return OtherClusters.findSuccessor(cluster).stream()
                 .map(successor -> new PreflightFinding(
                         Kind.WRONG_DATA,
