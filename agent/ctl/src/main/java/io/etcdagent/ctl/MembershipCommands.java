@@ -104,7 +104,8 @@ final class MembershipCommands {
                         + " running, stopped or cut off from its peers.",
                 "The update needs a quorum, so change one host at a time. In a cluster of one or two members, use"
                         + " --allow-outage.",
-                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, peer-listener, settled."
+                "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum,"
+                        + " peer-listener, settled."
             },
             footer = {
                 "  etcd-agentctl update-peer-url --dry-run",

@@ -69,7 +69,7 @@ final class MembershipChangeIT {
     }
 
     @Test
-    void leave_agentKilled_isUndoneBeforeRemovalAndCompletedAfterIt() throws Exception {
+    void leave_agentKilled_isUndoneOrCompletedAndHostCanRejoin() throws Exception {
         try (TestAgents agents = start(3)) {
             TestAgent target = agents.followers().get(0);
             TestAgent other = agents.leader();
@@ -88,6 +88,14 @@ final class MembershipChangeIT {
                     crashAt("move-aside.before", agents, target, LEAVE).state());
             assertDecommissioned(target);
             assertNull(other.client().lock().disruption());
+
+            assertResult(
+                    OperationState.SUCCEEDED,
+                    target,
+                    OperationRequest.of(OperationKind.JOIN)
+                            .withEndpoint(other.endpoint().toString())
+                            .withSettleSeconds(0.2));
+            agents.awaitIdle();
         }
     }
 
