@@ -131,6 +131,7 @@ public final class AgentCore implements AutoCloseable {
         MembershipServices membership = new MembershipServices(
                 localEtcd,
                 observer,
+                connections,
                 coordination,
                 lifecycle,
                 gates,

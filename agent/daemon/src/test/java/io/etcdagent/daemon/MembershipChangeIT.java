@@ -152,6 +152,14 @@ final class MembershipChangeIT {
             assertTrue(memberList(other).contains(firstUrl));
             agents.awaitIdle();
 
+            // Only the restart is missing if the member list was updated earlier.
+            long firstPid = target.etcd().orElseThrow().pid();
+            String memberId = target.client().health().node().memberId();
+            new Etcdctl(other.endpoint())
+                    .run("member", "update", memberId, "--peer-urls=" + target.changePeerPort(2383));
+            assertResult(OperationState.SUCCEEDED, target, UPDATE);
+            assertNotEquals(firstPid, target.etcd().orElseThrow().pid());
+
             FaultInjectingAgent.restartAsProcess(target);
             long pid = target.etcd().orElseThrow().pid();
             String secondUrl = target.changePeerPort(2382);

@@ -7,6 +7,7 @@ import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.gates.StopGates.StopContext;
 import io.etcdagent.daemon.preflight.PreflightFinding;
@@ -97,7 +98,9 @@ public final class PeerUrlGates {
             return fail(
                     local.label() + " is a learner, which some etcd versions would promote during the update.",
                     new NextStep("Remove the learner", "etcd-agentctl leave"),
-                    new NextStep("Then add this host with its new address", "etcd-agentctl join ENDPOINT"));
+                    new NextStep(
+                            "Then add this host with its new address",
+                            MemberAdvice.joinCommand(cluster.servingVoters())));
         }
         if (settings.isEmpty()) {
             return fail(

@@ -34,7 +34,7 @@ public final class RemovalGates {
     public static final List<Gate<RemovalContext>> REMOVE = List.of(
             hard(GateId.CLUSTER_REACHABLE, RemovalGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, RemovalGates::remoteMemberIdentified),
-            hard(GateId.MEMBER_DEAD, context -> context.evaluate(RemovalGates::memberDead)),
+            hard(GateId.MEMBER_DEAD, context -> context.evaluate(others -> memberDead(others, context.unit()))),
             soft(GateId.HOST_LOST, context -> context.evaluate(RemovalGates::hostLost)),
             hard(GateId.REMAINING_QUORUM, context -> context.evaluate(RemovalGates::remainingQuorum)),
             hard(GateId.NO_ALARM, context -> context.evaluate(RemovalGates::acceptsWrites)),
@@ -120,13 +120,15 @@ public final class RemovalGates {
                 : memberIdentified(context);
     }
 
-    private static GateResult memberDead(OtherMembers others) {
+    private static GateResult memberDead(OtherMembers others, String unit) {
         Member member = others.local().orElseThrow();
         ClusterView cluster = others.cluster();
         if (cluster.liveness(member) != Liveness.ALIVE) {
             return pass(member.label() + " does not respond.");
         }
-        NextStep stopEtcd = new NextStep("If that host has no agent, stop etcd there and retry", "systemctl stop etcd");
+        NextStep stopEtcd = new NextStep(
+                "If that host has no agent, stop etcd there and retry",
+                ManualCommands.systemd(unit).stop());
         if (cluster.status(member.id()).isEmpty()) {
             return fail(
                     "A process accepts connections at the address of " + member.label() + ".",

@@ -91,7 +91,7 @@ public final class HostPreflight implements Preflight {
             findings.addAll(dataCheck.check(nextStart, cluster));
             findings.addAll(checkNotRebuilt(cluster));
             if (nextStart.isComplete()) {
-                peerSettings = peerSettings(nextStart.settings());
+                peerSettings = peerSettings(nextStart);
                 findings.addAll(checkPeerUrls(nextStart, cluster));
                 findings.addAll(checkIgnoredSettings(nextStart));
             }
@@ -239,10 +239,16 @@ public final class HostPreflight implements Preflight {
         return List.of();
     }
 
-    private static Optional<PreflightReport.PeerSettings> peerSettings(EtcdSettings settings) {
+    private static Optional<PreflightReport.PeerSettings> peerSettings(NextStart nextStart) {
+        EtcdSettings settings = nextStart.settings();
         List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
+        boolean pending = nextStart
+                .runningSettings()
+                .filter(running ->
+                        !running.urls("initial-advertise-peer-urls").value().equals(urls))
+                .isPresent();
         return settings.isSet("initial-advertise-peer-urls") && !urls.isEmpty()
-                ? Optional.of(new PreflightReport.PeerSettings(urls, listensOn(settings, urls)))
+                ? Optional.of(new PreflightReport.PeerSettings(urls, listensOn(settings, urls), pending))
                 : Optional.empty();
     }
 

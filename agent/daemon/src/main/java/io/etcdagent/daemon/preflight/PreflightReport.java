@@ -21,8 +21,9 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
      *
      * @param advertisedUrls etcd's {@code --initial-advertise-peer-urls}; never empty
      * @param listening whether {@code --listen-peer-urls} covers one of these URLs
+     * @param pending whether the running etcd is known to have been started with other URLs
      */
-    public record PeerSettings(List<URI> advertisedUrls, boolean listening) {}
+    public record PeerSettings(List<URI> advertisedUrls, boolean listening, boolean pending) {}
 
     /** The ID of the health check that shows a report. */
     public static final String CHECK_ID = "next-start";

@@ -61,6 +61,6 @@ final class PeerUrlGatesTest {
                 Stream.of(findings)
                         .map(kind -> new PreflightFinding(kind, "Problem.", "Remedy"))
                         .toList(),
-                Optional.of(new PeerSettings(List.of(ClusterFixture.peerUrl(address)), listening)));
+                Optional.of(new PeerSettings(List.of(ClusterFixture.peerUrl(address)), listening, true)));
     }
 }

@@ -142,13 +142,13 @@ final class LeaveOperation extends MembershipOperation {
         }
         Notice notice = Notice.of(run.node().label() + " has left the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster, member))
-                .withDetail("etcd is stopped. If " + unit.name()
-                        + " is started, etcd exits without creating a new cluster.")
+                .withDetail("etcd is stopped and blocked from starting, so it cannot create a new cluster.")
+                .withDetail("Unless the unit is disabled, it will fail or restart in a loop after the next boot.")
                 .withDetails(oldData.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList())
-                .withNext("To retire this host", "systemctl disable --now " + unit.name())
-                .withNext("To join the cluster again", MemberAdvice.joinCommand(remainingCluster.servingVoters()));
+                .withNext("Disable the unit", "systemctl disable --now " + unit.name())
+                .withNext("Or, to join the cluster again", MemberAdvice.joinCommand(remainingCluster.servingVoters()));
         return run.finish(
                 "deleting the member's keys and the disruption record",
                 () -> services.removal().cleanUp(member),

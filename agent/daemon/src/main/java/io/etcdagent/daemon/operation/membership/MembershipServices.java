@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.membership;
 
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.Coordination;
@@ -18,6 +19,7 @@ import io.etcdagent.daemon.operation.MemberRemoval;
 public record MembershipServices(
         LocalEtcd localEtcd,
         ClusterObserver observer,
+        EtcdConnections connections,
         Coordination coordination,
         MemberLifecycle lifecycle,
         GateCheck gateCheck,

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.PortState;
 import io.etcdagent.daemon.gates.PeerUrlGates;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
@@ -46,6 +47,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     private static final Logger log = LoggerFactory.getLogger(UpdatePeerUrlOperation.class);
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration PORT_TIMEOUT = Duration.ofSeconds(1);
 
     private static final NextStep START = new NextStep("To start it", "etcd-agentctl start");
     private static final NextStep RESTART = new NextStep("To restart it", "etcd-agentctl restart");
@@ -87,11 +89,25 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     }
 
     private Optional<OperationResult> skipIfUpToDate() {
-        return isListed(gates.urls(), services.observer().observeCluster())
+        HealthObservation observation = services.observer().observe();
+        return isListed(gates.urls(), observation.cluster()) && !needsRestart(observation)
                 ? Optional.of(OperationResult.skipped(
                         Notice.of("The peer URL of " + run.node().label() + " is up to date. Nothing was changed.")
                                 .withDetail("The member list and etcd's settings both have " + describeUrls() + ".")))
                 : Optional.empty();
+    }
+
+    /**
+     * Returns whether etcd still runs on its old address, as after an update that was not followed by a restart. The
+     * ports are probed because the settings of a running etcd are unknown once its config file has been edited.
+     */
+    private boolean needsRestart(HealthObservation observation) {
+        if (observation.unit().map(UnitState::isDown).orElse(false)) {
+            return false;
+        }
+        return gates.preflight().peerSettings().map(PeerSettings::pending).orElse(false)
+                || gates.urls().stream()
+                        .anyMatch(url -> services.connections().probePort(url, PORT_TIMEOUT) == PortState.REFUSED);
     }
 
     /** Returns whether a quorum confirms that the member has exactly these peer URLs. */
@@ -199,6 +215,9 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
 
     @Override
     List<String> describePlan(ClusterView cluster) {
+        if (isListed(gates.urls(), cluster)) {
+            return List.of("The member list already has " + describeUrls() + ". etcd would be restarted to apply it.");
+        }
         return List.of("The peer URL of " + run.node().label() + " would be changed to " + describeUrls()
                 + ", and etcd would be restarted.");
     }
@@ -228,7 +247,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
             return preflight;
         }
 
-        private PreflightReport preflight() {
+        PreflightReport preflight() {
             return preflight == null ? runPreflight() : preflight;
         }
 
