@@ -70,9 +70,10 @@ scenario_data_directory_replaced() {
     old_pid=$(main_pid host2 etcd-agent)
     assert on_host host2 systemctl stop etcd &&
         assert on_host host2 sh -c 'cd /var/lib && cp -a etcd etcd.copy && rm -rf etcd && mv etcd.copy etcd' &&
-        assert await 60 agent_was_restarted host2 "$old_pid" && assert on_host host2 systemctl start etcd && assert await_idle_cluster || return 1
+        assert on_host host2 systemctl start etcd && assert await_idle_cluster || return 1
     # The refusal must be due to the live member, not the directory.
-    assert exits_with 3 ctl host2 recover --dry-run && assert output_contains 'FAIL member-dead' && assert output_contains 'ok   data-directory'
+    assert exits_with 3 ctl host2 recover --dry-run && assert output_contains 'FAIL member-dead' && assert output_contains 'ok   data-directory' &&
+        assert agent_was_restarted host2 "$old_pid"
 }
 
 # Only the agent's clock jumps: etcd is statically linked and uses the kernel's clock, which all hosts share.

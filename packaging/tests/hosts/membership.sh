@@ -57,7 +57,7 @@ scenario_change_address() {
 }
 
 client_url() { printf 'https://%s:2379\n' "$(host_address "$1")"; }
-health_mentions() { ctl "$1" health 2>&1 | grep -F "$2" >/dev/null; }
+health_mentions() { [[ $(ctl "$1" health 2>&1) = *"$2"* ]]; }
 
 # create_spare_host [bootstrapped]: boots a host with an agent, and stores its name in $spare. Any start of its etcd
 # without data would form a cluster of one. With "bootstrapped", etcd has already done so with its default settings and
@@ -103,4 +103,4 @@ stays_out_of_service() {
 }
 
 # A failed etcd unit leaves the system degraded.
-has_booted() { on_host "$1" systemctl is-system-running 2>/dev/null | grep -Ex 'running|degraded' >/dev/null; }
+has_booted() { [[ $(on_host "$1" systemctl is-system-running 2>/dev/null) =~ ^(running|degraded)$ ]]; }
