@@ -23,6 +23,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
@@ -154,7 +155,8 @@ final class MembershipChangeIT {
 
             // Only the restart is missing if the member list was updated earlier.
             long firstPid = target.etcd().orElseThrow().pid();
-            String memberId = target.client().health().node().memberId();
+            String memberId =
+                    Objects.requireNonNull(target.client().health().node().memberId());
             new Etcdctl(other.endpoint())
                     .run("member", "update", memberId, "--peer-urls=" + target.changePeerPort(2383));
             assertResult(OperationState.SUCCEEDED, target, UPDATE);

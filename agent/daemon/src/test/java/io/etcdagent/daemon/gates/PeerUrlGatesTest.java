@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.testing.ClusterFixture.of;
 import static io.etcdagent.daemon.testing.ClusterFixture.withFailedLocalMember;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.params.provider.Arguments.arguments;
@@ -26,23 +25,31 @@ final class PeerUrlGatesTest {
     /** The description, the cluster, the preflight and the root causes of the refusal. */
     static Stream<Arguments> updates() {
         return Stream.of(
-                arguments("running on the old address", of(3), NEW_ADDRESS, ""),
+                arguments("running on the old address", ClusterFixture.of(3), NEW_ADDRESS, ""),
                 arguments("down", withFailedLocalMember(3), NEW_ADDRESS, ""),
                 arguments("down, like another host", withFailedLocalMember(5).unreachable(5), NEW_ADDRESS, ""),
-                arguments("running while another member is down", of(5).unreachable(5), NEW_ADDRESS, "others-healthy"),
-                arguments("single member", of(1), NEW_ADDRESS, "quorum-without-me"),
-                arguments("single member with an accepted outage", of(1).allowOutage(), NEW_ADDRESS, ""),
+                arguments(
+                        "running while another member is down",
+                        ClusterFixture.of(5).unreachable(5),
+                        NEW_ADDRESS,
+                        "others-healthy"),
+                arguments("single member", ClusterFixture.of(1), NEW_ADDRESS, "quorum-without-me"),
+                arguments(
+                        "single member with an accepted outage",
+                        ClusterFixture.of(1).allowOutage(),
+                        NEW_ADDRESS,
+                        ""),
                 arguments(
                         "learner",
                         ClusterFixture.withLeader(3, 2).removed(1).learner(1).voter(4, "m4"),
                         NEW_ADDRESS,
                         "no-learner-joining, peer-url"),
-                arguments("URL of another member", of(3), preflight(2, true), "peer-url"),
-                arguments("unknown settings", of(3), PreflightReport.PASSED, "peer-url"),
-                arguments("old listen address", of(3), preflight(9, false), "peer-listener"),
+                arguments("URL of another member", ClusterFixture.of(3), preflight(2, true), "peer-url"),
+                arguments("unknown settings", ClusterFixture.of(3), PreflightReport.PASSED, "peer-url"),
+                arguments("old listen address", ClusterFixture.of(3), preflight(9, false), "peer-listener"),
                 arguments(
                         "certificate lacks the address",
-                        of(3),
+                        ClusterFixture.of(3),
                         preflight(9, true, Kind.INVALID_CERTIFICATE),
                         "next-start"));
     }

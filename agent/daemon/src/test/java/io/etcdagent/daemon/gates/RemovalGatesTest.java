@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.gates;
 
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
-import static io.etcdagent.daemon.testing.ClusterFixture.of;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -32,26 +31,48 @@ final class RemovalGatesTest {
     /** The description, the cluster, the member to remove and the root causes of the refusal. */
     static Stream<Arguments> removals() {
         return Stream.of(
-                arguments("dead, by name", of(3).unreachable(3), "m3", ""),
-                arguments("dead, by ID", of(3).unreachable(3), id(3).hex(), ""),
-                arguments("two of five dead", of(5).unreachable(4).unreachable(5), "m5", ""),
-                arguments("dead learner", of(3).learner(4).unreachable(4), "m4", ""),
-                arguments("never started", of(3).unstarted(4, false), id(4).hex(), ""),
-                arguments("owns the record", of(3).unreachable(3).record(new RecordState.Owned("op")), "m3", ""),
-                arguments("database is full", of(3).unreachable(3).alarm(1, "NOSPACE"), "m3", "no-alarm"),
-                arguments("corrupt", of(3).unreachable(3).alarm(3, "CORRUPT"), "m3", ""),
-                arguments("running", of(3), "m3", "member-dead"),
-                arguments("only a port is open", of(3).unreachable(3, Liveness.ALIVE), "m3", "member-dead"),
-                arguments("timeouts", of(3).unreachable(3, Liveness.UNKNOWN), "m3", "host-lost"),
-                arguments("local member", of(3), "m1", "member-identified"),
-                arguments("unknown name", of(3), "m9", "member-identified"),
-                arguments("empty name", of(3).unstarted(4, true), "", "member-identified"),
-                arguments("duplicate name", of(3).voter(4, "m3").unreachable(3), "m3", "member-identified"),
-                arguments("no quorum", of(3).unreachable(2).unreachable(3).listAge(STALE), "m3", "cluster-reachable"),
-                arguments("may hold the only copy", of(3).unreachable(3).rolledBack(2), "m3", "remaining-quorum"),
+                arguments("dead, by name", ClusterFixture.of(3).unreachable(3), "m3", ""),
+                arguments("dead, by ID", ClusterFixture.of(3).unreachable(3), id(3).hex(), ""),
+                arguments(
+                        "two of five dead", ClusterFixture.of(5).unreachable(4).unreachable(5), "m5", ""),
+                arguments("dead learner", ClusterFixture.of(3).learner(4).unreachable(4), "m4", ""),
+                arguments("never started", ClusterFixture.of(3).unstarted(4, false), id(4).hex(), ""),
+                arguments(
+                        "owns the record",
+                        ClusterFixture.of(3).unreachable(3).record(new RecordState.Owned("op")),
+                        "m3",
+                        ""),
+                arguments(
+                        "database is full", ClusterFixture.of(3).unreachable(3).alarm(1, "NOSPACE"), "m3", "no-alarm"),
+                arguments("corrupt", ClusterFixture.of(3).unreachable(3).alarm(3, "CORRUPT"), "m3", ""),
+                arguments("running", ClusterFixture.of(3), "m3", "member-dead"),
+                arguments(
+                        "only a port is open",
+                        ClusterFixture.of(3).unreachable(3, Liveness.ALIVE),
+                        "m3",
+                        "member-dead"),
+                arguments("timeouts", ClusterFixture.of(3).unreachable(3, Liveness.UNKNOWN), "m3", "host-lost"),
+                arguments("local member", ClusterFixture.of(3), "m1", "member-identified"),
+                arguments("unknown name", ClusterFixture.of(3), "m9", "member-identified"),
+                arguments("empty name", ClusterFixture.of(3).unstarted(4, true), "", "member-identified"),
+                arguments(
+                        "duplicate name",
+                        ClusterFixture.of(3).voter(4, "m3").unreachable(3),
+                        "m3",
+                        "member-identified"),
+                arguments(
+                        "no quorum",
+                        ClusterFixture.of(3).unreachable(2).unreachable(3).listAge(STALE),
+                        "m3",
+                        "cluster-reachable"),
+                arguments(
+                        "may hold the only copy",
+                        ClusterFixture.of(3).unreachable(3).rolledBack(2),
+                        "m3",
+                        "remaining-quorum"),
                 arguments(
                         "another member's record",
-                        of(3).unreachable(3).record(new RecordState.OwnedByOther("m2")),
+                        ClusterFixture.of(3).unreachable(3).record(new RecordState.OwnedByOther("m2")),
                         "m3",
                         "no-other-disruption"));
     }
@@ -66,22 +87,30 @@ final class RemovalGatesTest {
     void remove_allGatesOverridden_stillRefusesLiveMember() {
         Set<GateId> all = Set.of(GateId.values());
 
-        assertEquals("", rootCauses(RemovalGates.REMOVE, of(3).unreachable(3, Liveness.UNKNOWN), "m3", all));
-        assertEquals("member-dead", rootCauses(RemovalGates.REMOVE, of(3), "m3", all));
+        assertEquals(
+                "", rootCauses(RemovalGates.REMOVE, ClusterFixture.of(3).unreachable(3, Liveness.UNKNOWN), "m3", all));
+        assertEquals("member-dead", rootCauses(RemovalGates.REMOVE, ClusterFixture.of(3), "m3", all));
     }
 
     static Stream<Arguments> departures() {
         return Stream.of(
-                arguments("three voters", of(3), ""),
-                arguments("two voters", of(2), ""),
+                arguments("three voters", ClusterFixture.of(3), ""),
+                arguments("two voters", ClusterFixture.of(2), ""),
                 arguments("local member is down", ClusterFixture.withFailedLocalMember(3), ""),
-                arguments("last member", of(1), "remaining-quorum"),
-                arguments("last voter", of(1).learner(2), "remaining-quorum"),
-                arguments("one of two remaining voters is dead", of(3).unreachable(3), "remaining-quorum"),
-                arguments("one of four remaining voters is dead", of(5).unreachable(5), "others-healthy"),
-                arguments("an unstarted voter would count", of(2).unstarted(3, false), "remaining-quorum"),
-                arguments("lagging voter", of(3).applied(2, 1), "caught-up"),
-                arguments("alarm", of(3).alarm(2, "CORRUPT"), "no-alarm"));
+                arguments("last member", ClusterFixture.of(1), "remaining-quorum"),
+                arguments("last voter", ClusterFixture.of(1).learner(2), "remaining-quorum"),
+                arguments(
+                        "one of two remaining voters is dead",
+                        ClusterFixture.of(3).unreachable(3),
+                        "remaining-quorum"),
+                arguments(
+                        "one of four remaining voters is dead",
+                        ClusterFixture.of(5).unreachable(5),
+                        "others-healthy"),
+                arguments(
+                        "an unstarted voter would count", ClusterFixture.of(2).unstarted(3, false), "remaining-quorum"),
+                arguments("lagging voter", ClusterFixture.of(3).applied(2, 1), "caught-up"),
+                arguments("alarm", ClusterFixture.of(3).alarm(2, "CORRUPT"), "no-alarm"));
     }
 
     @ParameterizedTest(name = "{0}")
@@ -92,7 +121,7 @@ final class RemovalGatesTest {
 
     @Test
     void checkSameMember_dataOrSettingsOfAnotherMember_fails() {
-        ClusterView cluster = of(3).cluster();
+        ClusterView cluster = ClusterFixture.of(3).cluster();
         Optional<ConfiguredMember> m1 =
                 Optional.of(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
         Optional<ConfiguredMember> m2 =
