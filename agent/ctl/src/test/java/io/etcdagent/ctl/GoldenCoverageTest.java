@@ -64,9 +64,9 @@ final class GoldenCoverageTest extends CtlFixture {
 
     @Test
     void everyProblemType_hasTranscript() {
-        // Only a bug causes an internal error.
+        // Only a bug causes an internal error. The agent restarts itself only under systemd, and the CLI then retries.
         assertEquals(
-                List.of(ProblemType.INTERNAL_ERROR),
+                List.of(ProblemType.INTERNAL_ERROR, ProblemType.RESTARTING),
                 Stream.of(ProblemType.values())
                         .filter(type -> INVOCATIONS.stream()
                                 .noneMatch(
