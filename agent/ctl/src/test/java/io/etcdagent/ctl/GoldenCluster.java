@@ -93,7 +93,10 @@ final class GoldenCluster implements AutoCloseable {
         agent.start();
         agent.awaitResponding();
         agent.awaitReady();
-        Node node = new Node(nodes.size() + 1, agent.client().health().node().memberId(), agent);
+        Node node = new Node(
+                nodes.size() + 1,
+                Objects.requireNonNull(agent.client().health().node().memberId()),
+                agent);
         nodes.add(node);
         return node;
     }

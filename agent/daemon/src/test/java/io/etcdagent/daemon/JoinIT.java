@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
@@ -26,12 +27,16 @@ import io.etcdagent.testkit.TestAgents;
 import io.etcdagent.testkit.TestCertificates;
 import io.etcdagent.testkit.Workload;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -40,6 +45,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests adding hosts to a cluster, with real agents. */
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
@@ -70,6 +77,62 @@ final class JoinIT {
             assertEquals(List.of(member.name()), memberNames(member));
             assertFalse(Files.exists(host.stateDirectory().resolve("operation.json")));
         }
+    }
+
+    /** Configuration management lists all hosts in initial-cluster, so etcd exits or waits for a quorum. */
+    @ParameterizedTest
+    @ValueSource(strings = {"existing", "new"})
+    void join_etcdStartedWithFutureMemberList_passesGates(String state) throws Exception {
+        try (TestAgents agents = startCluster(1)) {
+            TestAgent host = startWithPeer(agents, state);
+
+            assertSucceeded(run(host, join(agents.get(0)).withDryRun(true)));
+        }
+    }
+
+    @Test
+    @Tag("long")
+    void join_failsWithoutData_keepsStartBlockedAndCanBeRepeated() throws Exception {
+        try (TestAgents agents = startCluster(1)) {
+            TestAgent member = agents.get(0);
+            TestAgent host = startWithPeer(agents, "existing");
+            FaultPoints points = FaultPoints.of(host);
+            points.arm("add.before");
+            String operation = host.submit(join(member));
+            points.awaitReached();
+            ServerSocket peerPort = new ServerSocket(
+                    2380, 0, InetAddress.getByName(host.endpoint().getHost()));
+            try (peerPort) {
+                points.disarm();
+                assertEquals(OperationState.FAILED, host.awaitResult(operation).state());
+            }
+            assertEquals(List.of(member.name()), memberNames(member));
+            assertTrue(new DataDirectory(host.dataDirectory(), Optional.empty())
+                    .startBlockReason()
+                    .isPresent());
+
+            assertSucceeded(run(host, join(member)));
+            host.runToSuccess(OperationKind.LEAVE);
+            assertSucceeded(run(host, join(member)));
+
+            assertEquals(List.of("node1", "node2"), memberNames(member));
+        }
+    }
+
+    /** Starts a host whose initial cluster includes the first member, and waits until its etcd has written its files. */
+    private static TestAgent startWithPeer(TestAgents agents, String state) {
+        TestAgent host = agents.addHost(Map.of(
+                "ETCD_INITIAL_CLUSTER_STATE",
+                state,
+                "ETCD_INITIAL_CLUSTER",
+                "node1=http://" + agents.get(0).endpoint().getHost() + ":2380"));
+        host.start();
+        Await.until(
+                "etcd has exited or has a WAL",
+                TIMEOUT,
+                () -> Files.exists(host.dataDirectory().resolve("member/wal"))
+                        || (Files.exists(host.dataDirectory()) && host.etcd().isEmpty()));
+        return host;
     }
 
     /** The second join follows immediately, while etcd still considers the cluster unhealthy, and asks a follower. */
@@ -186,7 +249,7 @@ final class JoinIT {
         TestCertificates ca = TestCertificates.create(directory);
         try (LoopbackAddresses range = LoopbackAddresses.reserve();
                 TestAgents agents = TestAgents.start(AgentsSetup.of(1)
-                        .withEtcdSettings(peerTls(ca, range.address(1), "127.0.0.1"))
+                        .withEtcdSettings(asFirstMember(peerTls(ca, range.address(1), "127.0.0.1")))
                         .withEmbedded(InProcessAgent::start))) {
             TestAgent member = agents.get(0);
             TestAgent rejectedHost = start(agents.addHost(peerTls(ca, range.address(2), "127.0.0.2")));
@@ -207,6 +270,12 @@ final class JoinIT {
         }
     }
 
+    private static Map<String, String> asFirstMember(Map<String, String> settings) {
+        Map<String, String> result = new HashMap<>(settings);
+        result.put("ETCD_INITIAL_CLUSTER", "node1=" + settings.get("ETCD_INITIAL_ADVERTISE_PEER_URLS"));
+        return result;
+    }
+
     private static Map<String, String> peerTls(TestCertificates ca, String address, String sourceAddress) {
         TestCertificates.IssuedCertificate files = ca.issue(address, List.of("IP:" + address, "IP:" + sourceAddress));
         String url = "https://" + address + ":2380";
@@ -215,8 +284,6 @@ final class JoinIT {
                 url,
                 "ETCD_INITIAL_ADVERTISE_PEER_URLS",
                 url,
-                "ETCD_INITIAL_CLUSTER",
-                "node1=" + url,
                 "ETCD_PEER_CERT_FILE",
                 files.certificate().toString(),
                 "ETCD_PEER_KEY_FILE",

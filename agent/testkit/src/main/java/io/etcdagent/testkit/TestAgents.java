@@ -168,7 +168,7 @@ public final class TestAgents implements AutoCloseable {
     /**
      * Creates the agent of another host without starting it. Its etcd bootstraps a cluster of its own, as it does after the installation of a package. The other methods ignore this agent, except for {@link #close}.
      *
-     * @param etcdSettings environment variables that override etcd's defaults for this host
+     * @param etcdSettings environment variables that override etcd's defaults for this host; the host itself is appended to {@code ETCD_INITIAL_CLUSTER}
      */
     public TestAgent addHost(Map<String, String> etcdSettings) {
         int number = agents.size() + addedHosts.size() + 1;
@@ -177,7 +177,8 @@ public final class TestAgents implements AutoCloseable {
         String peerUrl = settings.getOrDefault(
                 "ETCD_INITIAL_ADVERTISE_PEER_URLS",
                 range.url("http", number, LoopbackAddresses.PEER_PORT).toString());
-        settings.put("ETCD_INITIAL_CLUSTER", settings.getOrDefault("ETCD_NAME", "node" + number) + "=" + peerUrl);
+        String localEntry = settings.getOrDefault("ETCD_NAME", "node" + number) + "=" + peerUrl;
+        settings.merge("ETCD_INITIAL_CLUSTER", localEntry, (peers, local) -> peers + "," + local);
         TestAgent agent = createAgent(number, settings);
         addedHosts.add(agent);
         return agent;

@@ -12,6 +12,7 @@ import io.etcdagent.datadir.wal.WalRecord;
 import io.etcdagent.protocol.FileSize;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -27,20 +28,26 @@ final class LocalDataReader {
     static LocalData read(MemberData memberData, Keys keys) {
         try {
             DataDirectory directory = memberData.directory();
-            if (directory.findData().isEmpty()) {
-                return new LocalData.None();
-            }
-            WalRecord.Metadata metadata =
-                    directory.readMetadata().orElseThrow(() -> new IOException("the WAL is missing or corrupt"));
-            MemberId member = new MemberId(metadata.memberId());
             Path database = MemberFiles.databaseFile(directory.path());
+            Optional<WalRecord.Metadata> metadata = directory.readMetadata();
+            if (metadata.isEmpty()) {
+                // etcd creates its database first, so a start that the cluster rejected leaves an empty one behind.
+                boolean empty = Files.notExists(database)
+                        || MvccStore.read(database, MvccStore::info)
+                                        .value()
+                                        .consistentIndex()
+                                        .orElse(0)
+                                == 0;
+                return empty ? new LocalData.None() : new LocalData.Unreadable("the WAL is missing or corrupt");
+            }
+            MemberId member = new MemberId(metadata.get().memberId());
             // A member publishes its client URLs through a quorum. Peers without any are only named in initial-cluster.
             boolean hasPeers = MvccStore.read(database, MvccStore::members).value().members().stream()
                     .anyMatch(stored -> !MemberId.parse(stored.id()).equals(member)
                             && !stored.clientUrls().isEmpty());
             Optional<String> clientData = MvccStore.read(database, store -> describeClientData(store, keys))
                     .value();
-            return new LocalData.Present(new ClusterId(metadata.clusterId()), member, hasPeers, clientData);
+            return new LocalData.Present(new ClusterId(metadata.get().clusterId()), member, hasPeers, clientData);
         } catch (IOException | CorruptionException e) {
             return new LocalData.Unreadable(RestoredData.describe(e));
         }
