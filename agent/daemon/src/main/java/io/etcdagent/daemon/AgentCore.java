@@ -188,7 +188,10 @@ public final class AgentCore implements AutoCloseable {
                                         data.peerCheck(),
                                         host.preflight(),
                                         data.otherClusters(),
-                                        cluster::follow,
+                                        members -> {
+                                            cluster.follow(members);
+                                            data.otherClusters().forgetMembers();
+                                        },
                                         cluster::disruptionRecordOf,
                                         config.keys(),
                                         host.identity().host())),

@@ -29,6 +29,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -59,6 +60,7 @@ public final class OtherClusters implements AutoCloseable {
     public static final String JOIN_COMMAND = "etcd-agentctl recover --yes";
 
     private final EtcdConnections connections;
+    private final List<URI> configuredPeers;
     private final Set<URI> peers = ConcurrentHashMap.newKeySet();
     private final Supplier<ClusterView> cluster;
     private final Consumer<MemberList> switchCluster;
@@ -77,6 +79,8 @@ public final class OtherClusters implements AutoCloseable {
     /** The endpoints at which the last scan found other clusters. */
     private volatile Set<URI> suspectEndpoints = Set.of();
 
+    private final AtomicBoolean forgetRequested = new AtomicBoolean();
+
     /**
      * Creates a detector.
      *
@@ -93,6 +97,7 @@ public final class OtherClusters implements AutoCloseable {
             Supplier<HealthObservation> observer,
             Time time) {
         this.connections = connections;
+        this.configuredPeers = List.copyOf(peers);
         this.peers.addAll(peers);
         this.cluster = cluster;
         this.switchCluster = switchCluster;
@@ -105,6 +110,22 @@ public final class OtherClusters implements AutoCloseable {
         loop.start();
     }
 
+    /**
+     * Forgets the members seen so far. Call this once the agent follows an unrelated cluster, so that the previous one is
+     * mistaken for neither a split brain nor a rebuild.
+     */
+    public void forgetMembers() {
+        forgetRequested.set(true);
+        clearHistory();
+    }
+
+    private void clearHistory() {
+        peers.retainAll(configuredPeers);
+        knownEndpoints.clear();
+        knownMembers.clear();
+        suspectEndpoints = Set.of();
+    }
+
     private Duration poll() {
         scan();
         return SCAN_INTERVAL;
@@ -112,6 +133,10 @@ public final class OtherClusters implements AutoCloseable {
 
     /** Queries all candidate endpoints that are not serving this cluster. A healthy cluster has none. */
     public Map<URI, MemberList> scan() {
+        if (forgetRequested.getAndSet(false)) {
+            // A scan that was in progress during the request may have added members of the previous cluster again.
+            clearHistory();
+        }
         ClusterView view = cluster.get();
         Set<URI> urls = new LinkedHashSet<>(peers);
         urls.addAll(knownEndpoints);

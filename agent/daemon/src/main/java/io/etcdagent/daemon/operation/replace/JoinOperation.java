@@ -264,6 +264,14 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         OperationResult outcome = plan().deadMember()
                 .map(member -> result.withDetail(member.label() + " was removed."))
                 .orElse(result);
+        if (!plan().startOnUndo()) {
+            // etcd was not running before, so its unit may be disabled, as it is after a leave.
+            outcome = outcome.withNotice(outcome.notice()
+                    .withNext(
+                            "To make sure that etcd starts at boot",
+                            "systemctl enable "
+                                    + localEtcd.unit().manualCommands().unit()));
+        }
         Optional<ReplacedMember> liveMember = plan().liveMember();
         if (liveMember.isPresent()) {
             outcome = removeLiveMember(liveMember.get(), outcome, dataMatches);
