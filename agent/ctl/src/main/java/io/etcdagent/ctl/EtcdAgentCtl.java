@@ -36,7 +36,7 @@ import picocli.CommandLine.ScopeType;
         synopsisSubcommandLabel = "COMMAND",
         description = "For help and examples: etcd-agentctl COMMAND --help",
         parameterListHeading = "%n",
-        optionListHeading = "%nGlobal options:%n",
+        optionListHeading = "Global options:%n",
         commandListHeading = "%nCommands (each has its own --help):%n",
         footer = "Exit: 0 ok, 1 failed, 2 usage, 3 refused, 4 no quorum, 5 degraded, 6 no agent")
 final class EtcdAgentCtl {

@@ -34,6 +34,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -130,6 +131,9 @@ final class HealthCommands {
             footer = {"  etcd-agentctl status", "  etcd-agentctl status -o json | jq .operation"})
     static final class StatusCommand implements Subcommand {
 
+        private static final int MAX_WARNING_LENGTH = 120;
+        private static final Pattern SENTENCE_BREAK = Pattern.compile("(?<=\\.) (?=[A-Z])");
+
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().node(), StatusCommand::format);
@@ -152,9 +156,21 @@ final class HealthCommands {
             }
             lines.addAll(formatMaintenance(disruption, view.rollout()));
             if (warning != null && !warning.isEmpty()) {
-                lines.add(Color.YELLOW.apply("Warning: ") + warning);
+                lines.addAll(formatWarning(warning));
             }
             lines.addAll(formatNextSteps(view.node(), disruption, view.rollout()));
+            return lines;
+        }
+
+        /** Formats a warning. A long one is printed with one sentence per line. */
+        private static List<String> formatWarning(String warning) {
+            List<String> sentences = warning.length() > MAX_WARNING_LENGTH
+                    ? List.of(SENTENCE_BREAK.split(warning, -1))
+                    : List.of(warning);
+            List<String> lines = new ArrayList<>();
+            for (String sentence : sentences) {
+                lines.add((lines.isEmpty() ? Color.YELLOW.apply("Warning: ") : "  ") + sentence);
+            }
             return lines;
         }
     }

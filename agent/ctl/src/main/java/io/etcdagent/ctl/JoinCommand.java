@@ -16,9 +16,10 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "join",
         description = {
-            "Add this host to a cluster, or replace a member with it",
+            "Add this host to a cluster, optionally replacing a member",
             "Run this on the new host once etcd is configured with its own name, addresses and certificates. Its"
-                    + " initial-cluster settings are ignored. Shows the cluster and asks for confirmation. The host joins"
+                    + " initial-cluster settings are ignored. The command lists the"
+                    + " members and asks for confirmation. The host joins"
                     + " as a learner and is promoted once it has caught up. Old data is moved aside, and a failed join is undone.",
             "With --replace, a dead member is removed first. A live member is removed last, after the new one has been verified.",
             "Gates that can be overridden: no-client-data, host-lost, no-alarm, settled."
@@ -29,7 +30,7 @@ import picocli.CommandLine.Parameters;
         })
 final class JoinCommand extends OperationCommands.OperationCommand {
 
-    @Parameters(paramLabel = "ENDPOINT", description = "Client URL of any voter of the cluster")
+    @Parameters(paramLabel = "ENDPOINT", description = "Client URL of any voter in the cluster")
     private String endpoint = "";
 
     @Option(names = "--replace", paramLabel = "MEMBER", description = "Name or ID of the member to remove")

@@ -70,7 +70,8 @@ final class MembershipCommands {
             description = {
                 "Remove a dead member from the cluster",
                 "Run this on any other host. Also deletes the member's disruption record, so that other members can"
-                        + " be restarted again. To remove a running member, use leave on its host.",
+                        + " be restarted again. To remove a running member, run 'etcd-agentctl leave' on its"
+                        + " host.",
                 "Refused if the member responds. A host that is powered off cannot be distinguished from a network"
                         + " partition, so you must confirm its loss with --override host-lost.",
                 "Gates that can be overridden: host-lost."
@@ -81,7 +82,7 @@ final class MembershipCommands {
             })
     static final class RemoveCommand extends MembershipCommand {
 
-        @Parameters(paramLabel = "MEMBER", description = "Name or ID, as shown by etcd-agentctl members")
+        @Parameters(paramLabel = "MEMBER", description = "Name or ID, as shown by 'etcd-agentctl members'")
         private String member = "";
 
         @Override
@@ -99,7 +100,7 @@ final class MembershipCommands {
             name = "update-peer-url",
             description = {
                 "Apply a changed peer address and restart the member",
-                "First put the new address into etcd's settings and its peer certificate. This command then copies"
+                "First update the address in etcd's settings and peer certificate." + " This command then copies"
                         + " initial-advertise-peer-urls to the member list and restarts etcd. The member may be"
                         + " running, stopped or cut off from its peers.",
                 "The update needs a quorum, so change one host at a time. In a cluster of one or two members, use"

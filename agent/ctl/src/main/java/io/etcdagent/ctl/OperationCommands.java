@@ -303,8 +303,8 @@ final class OperationCommands {
                 "The new member copies its data from the other members, and the old data is kept. This also works on"
                         + " a new host whose etcd has the name and peer URL of the lost member. To check whether"
                         + " recovery is needed, run 'etcd-agentctl diagnose'.",
-                "The old member is removed permanently. Refused while the local member responds (run etcd-agentctl"
-                        + " stop first), while another member is unhealthy, or without quorum (see rebuild). If"
+                "The old member is removed permanently. Refused while the local member responds (run 'stop' first),"
+                        + " while another member is unhealthy, or without quorum (see 'rebuild'). If"
                         + " the member was stopped for maintenance, the recovery also ends the maintenance.",
                 "Gates that can be overridden: data-unusable, no-alarm, settled."
             },

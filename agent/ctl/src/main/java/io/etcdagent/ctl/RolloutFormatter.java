@@ -54,12 +54,24 @@ final class RolloutFormatter {
         Notice notice = Objects.requireNonNullElse(
                 rollout.notice(),
                 Notice.of(formatTitle(rollout) + ": " + rollout.state().wireName()));
-        Notice summary = new Notice(notice.summary(), notice.details(), List.of());
+        boolean failuresExplained = isPausedByExplainedFailures(rollout, notice);
+        String headline = failuresExplained ? formatTitle(rollout) + " was paused automatically." : notice.summary();
+        Notice summary = new Notice(headline, notice.details(), List.of());
         // The summary of a successful rollout already has the counts.
         if (rollout.state() != RolloutState.PLANNED && rollout.state() != RolloutState.SUCCEEDED) {
-            summary = summary.withDetail(formatProgress(rollout));
+            summary = summary.withDetail(failuresExplained ? formatSucceeded(rollout) : formatProgress(rollout));
         }
         return NoticeLayout.format(summary, color(rollout.state()));
+    }
+
+    /** Returns whether failed members paused the rollout, and the details of the notice name all of them. */
+    private static boolean isPausedByExplainedFailures(RolloutView rollout, Notice notice) {
+        String details = String.join(" ", notice.details());
+        return rollout.state() == RolloutState.PAUSED
+                && hasFailureDetails(rollout)
+                && notice.summary().endsWith(" failed.")
+                && rollout.membersInState(RolloutMemberState.FAILED).stream()
+                        .allMatch(member -> details.contains(formatMemberName(member)));
     }
 
     /**
@@ -169,15 +181,20 @@ final class RolloutFormatter {
     private static String formatProgress(RolloutView rollout) {
         int failed = rollout.membersInState(RolloutMemberState.FAILED).size();
         int skipped = rollout.membersInState(RolloutMemberState.SKIPPED).size();
-        int total = rollout.members().size() - skipped;
         boolean ended = rollout.state() == RolloutState.FAILED || rollout.state() == RolloutState.ABORTED;
         int remaining =
                 ended ? rollout.membersInState(RolloutMemberState.PENDING).size() : 0;
-        return rollout.membersInState(RolloutMemberState.SUCCEEDED).size() + " of " + total
-                + (total == 1 ? " member " : " members ") + rollout.kind().wireName() + "ed"
+        return formatSucceeded(rollout)
                 + (failed == 0 ? "" : ", " + failed + " failed")
                 + (skipped == 0 ? "" : ", " + skipped + " skipped")
                 + (remaining == 0 ? "" : ", " + remaining + " not attempted");
+    }
+
+    private static String formatSucceeded(RolloutView rollout) {
+        int total = rollout.members().size()
+                - rollout.membersInState(RolloutMemberState.SKIPPED).size();
+        return rollout.membersInState(RolloutMemberState.SUCCEEDED).size() + " of " + total
+                + (total == 1 ? " member " : " members ") + rollout.kind().wireName() + "ed";
     }
 
     private static String formatTitle(RolloutView rollout) {

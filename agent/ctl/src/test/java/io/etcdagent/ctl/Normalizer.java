@@ -34,6 +34,7 @@ final class Normalizer implements UnaryOperator<String> {
     private void addNameRules(List<Node> nodes, Path directory, String hostname) {
         addRule(Pattern.quote(directory.toString()) + "/\\d+\\.sock", "/run/etcd-agent/agent.sock");
         addLiteral(directory.toString(), "/tmp");
+        addRule("\\S*/etcd-agents-[^/\\s]+/[^/\\s]+/etcd(?= )", "/usr/bin/etcd");
         // Tests run etcd as a child process instead of a systemd unit.
         addLiteral("etcd (run by the agent)", "etcd.service");
         for (Node node : nodes) {

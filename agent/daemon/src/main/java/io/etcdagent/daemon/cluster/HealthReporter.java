@@ -332,8 +332,7 @@ public final class HealthReporter {
             return List.of("The local member " + local.hex() + " returned no member list, and none is cached.");
         }
         if (view.confirmsAbsenceOf(local)) {
-            return List.of("This host is no longer a member: " + local.hex() + " has left cluster "
-                    + list.clusterId().hex() + " or was removed from it.");
+            return List.of("This host has left cluster " + list.clusterId().hex() + " or was removed from it.");
         }
         Member member = list.find(local).orElse(null);
         if (member == null) {

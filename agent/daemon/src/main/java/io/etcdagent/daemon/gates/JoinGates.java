@@ -187,7 +187,7 @@ public final class JoinGates {
                         "Cannot read the member list through a quorum: " + reason + ".",
                         onClusterHost("etcd-agentctl health"),
                         new NextStep(
-                                "To check the TLS files and the login that this agent uses", CHECK_CONFIG.command()))
+                                "To check the TLS files and credentials that this agent uses", CHECK_CONFIG.command()))
                 .withRemedy("The endpoint must be the client URL of a voter.");
     }
 
@@ -261,7 +261,7 @@ public final class JoinGates {
         if (!sameCluster && data.hasPeers() && !context.host().isEtcdDown()) {
             return mustLeave(data.member().hex(), data.cluster());
         }
-        return pass("This host runs no member of a cluster with other members.");
+        return pass("This host is not an active member of a multi-member cluster.");
     }
 
     /** Passes if moving the local data aside takes nothing away from any client. */
@@ -309,7 +309,7 @@ public final class JoinGates {
                                             : "Several members have")
                                     + " the name or ID " + name + ".",
                             "Pass the ID of the member to --replace. If it has already been removed, omit --replace."))
-                    .orElseGet(() -> pass("No member is replaced."));
+                    .orElseGet(() -> pass("No member will be replaced."));
         }
         if (!isRemovedFirst(member, context.cluster())) {
             return pass(member.label() + " is alive, so it is removed after the new member has been verified.");
@@ -330,7 +330,7 @@ public final class JoinGates {
         OtherMembers others = context.remainingMembers();
         return others.local().filter(member -> !member.learner()).isPresent()
                 ? RemovalGates.hostLost(others)
-                : pass("No voter is removed before the new member is added.");
+                : pass("No voter will be removed before the new member is added.");
     }
 
     /** Before 3.5.30 and 3.6.11, etcd adds no member while a voter is down. */

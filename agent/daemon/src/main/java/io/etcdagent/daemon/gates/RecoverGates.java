@@ -239,7 +239,7 @@ public final class RecoverGates {
                                 + ". The member may still be starting or waiting for its peers.",
                         NextStep.diagnose(),
                         stop)
-                : pass(label + " is dead: it does not respond, and its unit is " + unit.describe() + ".");
+                : pass(label + " is dead: it does not respond, and its unit state is " + unit.describe() + ".");
     }
 
     /**

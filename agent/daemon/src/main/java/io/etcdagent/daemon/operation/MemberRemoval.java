@@ -118,7 +118,9 @@ public final class MemberRemoval {
     public static List<String> describeImpact(ClusterView cluster, MemberId member) {
         String tolerance = cluster.failureToleranceWithout(member).describe();
         return List.of(
-                cluster.find(member).isPresent() ? "After the removal: " + tolerance : tolerance,
+                cluster.find(member).isPresent()
+                        ? "After the removal, " + Character.toLowerCase(tolerance.charAt(0)) + tolerance.substring(1)
+                        : tolerance,
                 "Clients with fixed endpoints, such as kube-apiserver and Patroni, must be updated.");
     }
 }

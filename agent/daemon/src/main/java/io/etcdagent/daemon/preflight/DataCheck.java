@@ -119,7 +119,7 @@ final class DataCheck {
 
     private static String barrierRemedy(DataDirectory data, String unit, ClusterView cluster) {
         if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER)) {
-            return "To retire this host, run 'systemctl disable --now " + unit + "'. To join the cluster again, run: "
+            return "Retire this host with 'systemctl disable --now " + unit + "', or rejoin the cluster: "
                     + MemberAdvice.joinCommand(cluster.servingVoters());
         }
         boolean hasPeers = members(cluster)

@@ -244,10 +244,7 @@ class HealthReporterTest {
                 DEGRADED,
                 "Cannot read the state of etcd.service: systemctl timed out after 5 s",
                 threeMembers().unit(Optional.empty()));
-        assertNode(
-                UNAVAILABLE,
-                "This host is no longer a member: 8000000000000001 has left cluster",
-                threeMembers().removed(1));
+        assertNode(UNAVAILABLE, "This host has left cluster", threeMembers().removed(1));
     }
 
     private void assertNode(Verdict verdict, String reason, ClusterFixture fixture) {

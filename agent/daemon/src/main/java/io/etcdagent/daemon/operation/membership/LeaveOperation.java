@@ -147,8 +147,8 @@ final class LeaveOperation extends MembershipOperation {
                 .withDetails(oldData.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList())
-                .withNext("Disable the unit", "systemctl disable --now " + unit.name())
-                .withNext("Or, to join the cluster again", MemberAdvice.joinCommand(remainingCluster.servingVoters()));
+                .withNext("To retire this host", "systemctl disable --now " + unit.name())
+                .withNext("To rejoin the cluster", MemberAdvice.joinCommand(remainingCluster.servingVoters()));
         return run.finish(
                 "deleting the member's keys and the disruption record",
                 () -> services.removal().cleanUp(member),
