@@ -21,7 +21,8 @@ public record Etcdctl(URI endpoint) {
     public String run(String... arguments) {
         List<String> command = new ArrayList<>(List.of(
                 "env",
-                "ETCDCTL_API=3",
+                // etcdctl 3.3 needs this variable, and 3.6 warns about it.
+                EtcdBinaries.minorVersion() < 4 ? "ETCDCTL_API=3" : "--unset=ETCDCTL_API",
                 EtcdBinaries.etcdctl().toString(),
                 "--endpoints=" + endpoint,
                 "--dial-timeout=30s",
