@@ -85,7 +85,12 @@ run_with_power_cuts() {
 is_at_cut_point_or() { is_at_cut_point "$1" || "${@:2}"; }
 is_at_cut_point() { [ -e "/proc/$(host_init_pid "$1")/root/run/etcd-agent/cut-point" ]; }
 
-operation_has_ended() { ! grep -qs '^{[^{]*"state":"running"' "$(host_root "$1")/var/lib/etcd-agent/operation.json" && agent_responds "$1"; }
+# The agent accepts a new operation only once its crash recovery reports no more cleanup.
+operation_has_ended() {
+    ! grep -qs '^{[^{]*"state":"running"' "$(host_root "$1")/var/lib/etcd-agent/operation.json" &&
+        api "$1" /metrics | grep -x 'etcd_agent_pending_work{.*"cleanup"} 0' >/dev/null
+}
+
 has_no_disruption_record() { [ -z "$(etcdctl_with_long_timeout "$(leader_host)" get /etcd-agent/disruption 2>&1)" ]; }
 
 # Guards against a hook that no longer recognizes the checkpoint or the moves, and therefore never blocks.
@@ -103,12 +108,18 @@ install_cut_points() {
 #!/bin/sh
 cd /var/lib/etcd-agent || exit
 running_phase() { sed -n 's/^{[^{]*"state":"running","phase":"\([^"]*\)".*/\1/p' "$1" 2>/dev/null; }
+phase=$(running_phase operation.json)
 case $1:$3 in
-    before:*/operation.json) next=$(running_phase "$2"); event="before the checkpoint of ${next:-the result}" ;;
+    before:*/operation.json)
+        next=$(running_phase "$2")
+        # A cut before the result of an undo would only repeat the previous cut.
+        [ -n "$next" ] || [ "$phase" = cleanup ] || exit
+        event="before the checkpoint of ${next:-the result}"
+        ;;
+    after:/var/lib/etcd/*/*/*) exit ;;
     after:/var/lib/etcd/*) name=${3##*/}; event="after the move to ${name%%-*}" ;;
     *) exit ;;
 esac
-phase=$(running_phase operation.json)
 [ -n "$phase" ] && ! grep -qxF "in $phase, $event" cut-points || exit
 echo "in $phase, $event" >>cut-points
 touch /run/etcd-agent/cut-point
