@@ -73,7 +73,7 @@ public enum OperationKind implements WireEnum {
             case DEFRAGMENT -> "Defragmentation";
             case RECOVER -> "Recovery";
             case REBUILD -> "Rebuild";
-            case CLEAR_ALARM -> "Request to clear the alarm";
+            case CLEAR_ALARM -> "NOSPACE cleanup";
             case JOIN -> "Join";
             case LEAVE -> "Leave";
             case REMOVE -> "Removal";

@@ -76,7 +76,7 @@ public final class NextStartDiagnosis {
                     List.of(),
                     List.of(finding.remedy()),
                     "Do not delete that directory: without data, etcd could bootstrap a new cluster.",
-                    RecoveryAdvice.OPERATOR_DECISION);
+                    RecoveryAdvice.RECOMMENDED);
         }
         boolean dataFinding = DATA_FINDINGS.contains(finding.kind());
         return new FindingView(

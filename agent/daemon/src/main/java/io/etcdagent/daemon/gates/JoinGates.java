@@ -184,7 +184,7 @@ public final class JoinGates {
         }
         return GateView.fail(
                         GateId.CLUSTER_REACHABLE,
-                        "Cannot read the member list through a quorum: " + reason + ".",
+                        "Cannot read the member list: " + reason + ".",
                         onClusterHost("etcd-agentctl health"),
                         new NextStep(
                                 "To check the TLS files and credentials that this agent uses", CHECK_CONFIG.command()))

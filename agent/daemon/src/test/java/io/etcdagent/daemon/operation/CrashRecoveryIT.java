@@ -449,7 +449,7 @@ class CrashRecoveryIT {
         OperationResult result = resumeRecovery(removal, engine);
 
         assertTrue(result.unfinished());
-        assertTrue(result.message().contains("Cannot read the member list through a quorum"), result.message());
+        assertTrue(result.message().contains("Cannot read the member list without a quorum"), result.message());
     }
 
     /**

@@ -827,7 +827,7 @@ final class MemberReplacement {
     /** Waits for a quorum-confirmed member list and returns the resulting context. */
     private ReplacementContext awaitContext() throws RetryLaterException, InterruptedException {
         return poller().pollUntilPresent(newDeadline(), this::observeContext)
-                .orElseThrow(() -> new RetryLaterException("Cannot read the member list through a quorum."));
+                .orElseThrow(() -> new RetryLaterException("Cannot read the member list without a quorum."));
     }
 
     private Optional<ReplacementContext> observeContext() {

@@ -297,7 +297,7 @@ final class RecoverOperation extends Operation {
         ClusterView cluster = observer.observeCluster();
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             // An unconfirmed list could wrongly suggest that the member was already removed.
-            return Optional.of(unfinishedResult("Cannot read the member list through a quorum."));
+            return Optional.of(unfinishedResult("Cannot read the member list without a quorum."));
         }
         Optional<Member> deadMember = replacement.plan().removed().flatMap(cluster::find);
         if (deadMember.isEmpty()) {
