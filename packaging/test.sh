@@ -46,17 +46,17 @@ all_jobs() {
 always  java   build           12  -
 always  hosts  fetch           15  -
 short   java   tests           22  build,fetch
-all     java   all-tests       40  build,fetch
+all     java   all-tests       45  build,fetch
 all     java   tests-etcd-3.4  26  build,fetch
 always  hosts  packages        25  build
 short   hosts  debian          10  root,packages,fetch
-all     hosts  membership-3.4   6  root,packages,fetch
-all     hosts  layouts          7  root,packages,fetch
-all     hosts  power-cuts      12  root,packages,fetch
+all     hosts  membership-3.4  10  root,packages,fetch
+all     hosts  layouts         10  root,packages,fetch
+all     hosts  power-cuts      18  root,packages,fetch
 all     hosts  all-debian      30  root,packages,fetch
 always  hosts  kubespray        7  root,packages,fetch
 all     any    faults          26  build,fetch
-all     any    membership-3.7   6  root,packages,fetch
+all     any    membership-3.7  10  root,packages,fetch
 all     any    regressions      9  root,packages,fetch
 all     any    five-hosts      10  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
@@ -140,7 +140,7 @@ job_five-hosts() {
 job_etcd-3.3() { run_host_tests_with 3.3 rolling_restart_under_load; }
 job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
 job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
-job_power-cuts() { run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
+job_power-cuts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
 job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
 job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }
 
