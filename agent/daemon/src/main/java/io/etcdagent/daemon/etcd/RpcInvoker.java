@@ -18,6 +18,7 @@ import io.grpc.stub.MetadataUtils;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -235,7 +236,7 @@ final class RpcInvoker {
             refusal = e;
         }
         loginChannels.remove(channel);
-        for (EtcdChannel voterChannel : loginChannels) {
+        for (EtcdChannel voterChannel : List.copyOf(loginChannels)) {
             try {
                 return authenticate(voterChannel, request, deadline);
             } catch (StatusRuntimeException | EtcdException e) {
