@@ -248,7 +248,14 @@ public final class JoinGates {
      */
     private static GateResult notAMember(JoinContext context) {
         if (!(context.host().localData() instanceof LocalData.Present data)) {
-            return pass("This host has no member.");
+            return context.host().isEtcdDown()
+                    ? pass("This host has no member.")
+                    : fail(
+                            "etcd is running, but its data cannot be read, so it may be a member of another cluster.",
+                            new NextStep("If it is a member of another cluster, first run", "etcd-agentctl leave"),
+                            new NextStep(
+                                    "Otherwise, stop it, then repeat the join",
+                                    context.host().manualCommands().stop()));
         }
         boolean sameCluster = data.cluster().equals(context.members().clusterId());
         Optional<Member> entry = context.members().find(data.member()).filter(member -> sameCluster);

@@ -203,7 +203,7 @@ final class DataCheck {
     /** Suggests how to replace lost data. A running etcd keeps deleted files open and serves them until it stops. */
     private static String replaceAdvice(NextStart nextStart, ClusterView cluster) {
         if (cluster.members().isEmpty()) {
-            return "If the cluster's data is lost, run 'etcd-agentctl rebuild --backup FILE'. Only if you intend to create a new cluster: systemctl start "
+            return "To add this host to an existing cluster, run 'etcd-agentctl join ENDPOINT'. If the cluster's data is lost, run 'etcd-agentctl rebuild --backup FILE'. Only if you intend to create a new cluster: systemctl start "
                     + nextStart.unit();
         }
         if (nextStart.runningSettings().isPresent()

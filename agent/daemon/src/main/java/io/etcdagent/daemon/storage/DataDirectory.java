@@ -190,6 +190,15 @@ public final class DataDirectory {
      */
     public void blockStart(String owner, String reason) throws IOException {
         Path barrier = barrierPath();
+        if (isStartBlockedBy(owner)) {
+            try {
+                new AtomicFile(barrier.resolve(owner)).write(reason + "\n");
+            } catch (IOException e) {
+                // The barrier is in effect, and a full disk must not prevent the caller's cleanup.
+                log.warn("Cannot update the reason in {}: {}", barrier, e.toString());
+            }
+            return;
+        }
         if (Files.isDirectory(barrier)) {
             new AtomicFile(barrier.resolve(owner)).write(reason + "\n");
             for (String name : MemberFiles.listNames(barrier, ANY_NAME)) {

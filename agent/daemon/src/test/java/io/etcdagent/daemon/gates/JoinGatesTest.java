@@ -29,10 +29,13 @@ import org.junit.jupiter.api.Test;
 /** By default, the new host m9 has no data and joins the healthy members m1 to m3. */
 final class JoinGatesTest {
 
+    private static final UnitState RUNNING = ClusterFixture.unit(UnitState.ActiveState.ACTIVE, Optional.of("run-1"));
+    private static final UnitState STOPPED = ClusterFixture.unit(UnitState.ActiveState.INACTIVE, Optional.empty());
+
     private static final ClusterId OTHER_CLUSTER = new ClusterId(7);
 
     private ClusterFixture cluster = ClusterFixture.of(3);
-    private UnitState unit = ClusterFixture.unit(UnitState.ActiveState.ACTIVE, Optional.of("run-1"));
+    private UnitState unit = STOPPED;
     private String name = "m9";
     private URI url = peerUrl(9);
     private Optional<String> replace = Optional.empty();
@@ -100,9 +103,10 @@ final class JoinGatesTest {
 
     @Test
     void check_memberOfOtherCluster_canBeOverriddenOnlyWhileStopped() {
+        unit = RUNNING;
         data = new LocalData.Present(OTHER_CLUSTER, id(9), true, Optional.empty());
         assertFailed(GateId.NOT_A_MEMBER, GateId.NO_CLIENT_DATA);
-        unit = ClusterFixture.unit(UnitState.ActiveState.INACTIVE, Optional.empty());
+        unit = STOPPED;
         assertFailed(GateId.NO_CLIENT_DATA);
     }
 
@@ -110,6 +114,10 @@ final class JoinGatesTest {
     void check_unreadableData_fails() {
         data = new LocalData.Unreadable("corrupt");
         assertFailed(GateId.NO_CLIENT_DATA);
+        unit = RUNNING;
+        assertFailed(GateId.NOT_A_MEMBER, GateId.NO_CLIENT_DATA);
+        data = new LocalData.None();
+        assertFailed(GateId.NOT_A_MEMBER);
     }
 
     private void assertFailed(GateId... expected) {

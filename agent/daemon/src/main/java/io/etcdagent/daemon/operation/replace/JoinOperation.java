@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -235,10 +236,10 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 .plan()
                 .removed()
                 .flatMap(cluster::find)
-                .filter(member -> !member.learner() && cluster.isServing(member));
+                .filter(member -> !member.learner() && cluster.liveness(member) == Liveness.ALIVE);
         if (revivedMember.isPresent()) {
             return handleFailure(
-                    revivedMember.get().label() + " was to be removed as a dead member, but is serving again.");
+                    revivedMember.get().label() + " was to be removed as a dead member, but is running again.");
         }
         return replacement.resume();
     }
@@ -364,7 +365,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     }
 
     /** Returns etcd and the agent to their previous state, as far as that is safe. Returns what remains different. */
-    private List<String> restoreHost() throws IOException, UnitException {
+    private List<String> restoreHost() throws IOException, UnitException, OperationStoreException {
         DataDirectory data = services.memberData().directory();
         List<Path> oldDataPaths = services.memberData().findMovedAside(run.checkpoint());
         boolean restorable = plan().unblockOnUndo() && oldDataPaths.isEmpty();
@@ -381,6 +382,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                             oldDataPaths.stream().map(path -> "The old data was preserved: " + path))
                     .toList();
         }
+        // Once etcd may accept writes again, a restarted agent must not resume the join.
+        procedure.complete(run.checkpoint(), OperationState.FAILED);
         data.unblockStart();
         try {
             if (plan().startOnUndo()) {

@@ -247,21 +247,27 @@ final class MemberReplacement {
             return unfinishedResult(cause);
         }
         try {
-            DataDirectory data = memberData.directory();
-            stopAndBlockStart(data, "Recovery " + run.id() + " failed, so this host has no member.");
             if (newMember.isPresent()) {
                 removeLearner(newMember.get());
             }
-            data.deleteStaging();
-            localEtcd.unit().rescueTimer().disarm();
+            run.timerRenewal().disarm();
             run.removeRecord();
-        } catch (RetryLaterException | IOException | UnitException | CoordinationException e) {
+        } catch (RetryLaterException | CoordinationException e) {
             return unfinishedResult(cause).withDetail("Cannot clean up: " + e.getMessage());
         }
-        return run.fail(Notice.of("Recovery failed. This host has no member, and etcd is blocked from starting.")
-                .withDetail(cause)
-                .withDetail(observer.observeCluster().failureTolerance().describe())
-                .withNext("After fixing the cause", "etcd-agentctl recover"));
+        Notice notice =
+                Notice.of("Recovery failed, and this host has no member.").withDetail(cause);
+        try {
+            DataDirectory data = memberData.directory();
+            stopAndBlockStart(data, "Recovery " + run.id() + " failed, so this host has no member.");
+            data.deleteStaging();
+        } catch (RetryLaterException | IOException e) {
+            // A failing disk is a likely cause of the failure, and must not keep the recovery running.
+            notice = notice.withDetail("Cannot clean up this host: " + e.getMessage());
+        }
+        return run.fail(
+                notice.withDetail(observer.observeCluster().failureTolerance().describe())
+                        .withNext("After fixing the cause", "etcd-agentctl recover"));
     }
 
     /**
@@ -338,10 +344,16 @@ final class MemberReplacement {
     }
 
     OperationResult unfinishedResult(String cause) {
-        return OperationResult.unfinished(Notice.of(run.checkpoint().kind().displayName() + " is not finished.")
+        Notice notice = Notice.of(run.checkpoint().kind().displayName() + " is not finished.")
                 .withDetail(cause)
                 .withDetail("Other restarts are blocked while the agent retries.")
-                .withNext("To follow the progress", "etcd-agentctl status"));
+                .withNext("To follow the progress", "etcd-agentctl status");
+        if (plan().added().isPresent() && !isBefore(Phase.PROMOTE)) {
+            notice = notice.withNext(
+                    "To give up, remove the new member through a healthy one",
+                    "etcdctl member remove " + plan().added().get().hex());
+        }
+        return OperationResult.unfinished(notice);
     }
 
     // ---- remove the dead member ----
@@ -441,7 +453,11 @@ final class MemberReplacement {
                     throw new RetryLaterException(conflict.get());
                 }
                 List<URI> urls = context.configuredMember().peerUrls();
-                boolean asLearner = context.supportsLearners();
+                if (context.cluster().statuses().findAny().isEmpty()) {
+                    throw new EtcdException(EtcdException.Kind.UNREACHABLE, "no member has reported its version");
+                }
+                // The gates of a join require learners.
+                boolean asLearner = extension.isPresent() || context.supportsLearners();
                 try {
                     addedMember =
                             etcd.call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
