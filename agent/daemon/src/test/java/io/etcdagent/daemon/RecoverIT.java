@@ -188,14 +188,13 @@ final class RecoverIT {
     }
 
     /** Starts a recovery and kills the agent at the given fault point. */
-    private String recoverAndKillAt(String point) {
+    private void recoverAndKillAt(String point) {
         points.arm(point);
-        String operationId = submitWithRetry(FORCED_RECOVER);
+        submitWithRetry(FORCED_RECOVER);
         points.awaitReached();
         target.kill();
         agents.revokeLocks();
         points.disarm();
-        return operationId;
     }
 
     private void restartAndAwaitRecovery() {
@@ -304,10 +303,14 @@ final class RecoverIT {
     void recover_newMemberRemovedWhileAgentDown_failsAndCanBeRepeated() throws Exception {
         restartAs(FAULT_INJECTING_AGENT);
         breakEtcd();
-        String operationId = recoverAndKillAt("verify.after");
+        points.arm("verify.after");
+        String operationId = submitWithRetry(FORCED_RECOVER);
+        points.awaitReached();
         removeMember(memberId());
+        target.kill();
+        agents.revokeLocks();
+        points.disarm();
         target.start();
-        target.awaitResponding();
 
         assertEndsWithoutMember(operationId);
         OperationView result = target.awaitResult(submitWithRetry(RECOVER));

@@ -129,7 +129,7 @@ final class NextSteps {
         otherMembers.stream()
                 .filter(member -> member.learner() || !member.isStarted())
                 .filter(member -> !evidence.hasLocalPeerUrl(member))
-                .forEach(member -> steps.add(resolveJoiningMember(cluster, member)));
+                .forEach(member -> steps.add(resolveJoiningMember(evidence, member)));
         if (Evidence.alarmActive("CORRUPT").evaluate(evidence).isMet()) {
             steps.add("The CORRUPT alarm blocks the recovery. Compare the other members: {etcdctl} endpoint hashkv");
             steps.add("Only if all hashes are equal: {etcdctl} alarm disarm");
@@ -155,13 +155,17 @@ final class NextSteps {
         return servingVoters.stream().anyMatch(evidence::isLocal) && servingVoters.size() <= list.quorum();
     }
 
-    private static String resolveJoiningMember(ClusterView cluster, Member member) {
+    private static String resolveJoiningMember(Evidence evidence, Member member) {
+        // Under NOSPACE the agent cannot take the restart lock, so it refuses to remove a member.
+        String remove = Evidence.alarmActive("NOSPACE").evaluate(evidence).isMet()
+                ? "{etcdctl} member remove "
+                : "etcd-agentctl remove ";
         String id = member.id().hex();
-        return cluster.isServing(member)
+        return evidence.cluster().isServing(member)
                 ? "Only one member can join at a time. Wait until " + member.label()
                         + " is a voter, or promote it: {etcdctl} member promote " + id
                 : "Only one member can join at a time. Unless " + member.label() + " at " + member.peerUrls()
-                        + " is being recovered now, remove it: etcd-agentctl remove " + id;
+                        + " is being recovered now, remove it: " + remove + id;
     }
 
     static List<String> resolveUnstartedMembers(Evidence evidence) {

@@ -235,7 +235,7 @@ public final class SystemdUnit implements EtcdUnit {
             return latestLines.isEmpty() ? tail : latestLines;
         }
         List<String> taggedLines = invocationLog(state.invocationId().get(), maxLines);
-        if (!state.isDown()) {
+        if (!state.isDown() && !state.isAutoRestarting()) {
             return taggedLines;
         }
         // journald may fail to attribute the lines of a short-lived process to its invocation.

@@ -21,6 +21,7 @@ import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.Hooks.HookResult;
+import io.etcdagent.datadir.testing.WalWriter;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -460,12 +461,18 @@ class CrashRecoveryIT {
 
         memberHealthy = true;
         Time acceleratedTime = new AcceleratedTime(now::get, duration -> now.addAndGet(duration.toNanos()));
+        new WalWriter(
+                        directory.resolve("member/wal"),
+                        NODE.member().value(),
+                        NODE.cluster().value())
+                .save(0);
         for (Phase phase : List.of(Phase.REMOVE, Phase.MOVE_ASIDE)) {
             fixture.writeRecord(OperationKind.RECOVER, phase);
             OperationCheckpoint interrupted = checkpoint(OperationKind.RECOVER, phase, "run-1", null)
                     .withReplacement(new ReplacementPlan(ClusterFixture.id(7).hex(), null, false));
             TestEngine engine = fixture.newEngine(unit, this::observe, store, acceleratedTime)
                     .withHooks(hooks)
+                    .withDataDirectory(directory)
                     .withConfiguredMember(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
 
             OperationResult result = resumeRecovery(interrupted, engine);

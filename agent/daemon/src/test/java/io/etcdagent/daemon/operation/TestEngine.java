@@ -16,6 +16,7 @@ import io.etcdagent.daemon.operation.replace.RebuildProcedure;
 import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.testing.FakeUnit;
@@ -30,7 +31,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
-/** The operation engine wired around a test's unit, observer and store, on a host without a data directory. */
+/** The operation engine wired around a test's unit, observer and store, by default on a host without a data directory. */
 public final class TestEngine {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
@@ -44,6 +45,7 @@ public final class TestEngine {
     private final MemberLifecycle lifecycle;
     private HookRunner hookRunner = new HookRunner(new FakeHooks(), TIMEOUT);
     private @Nullable ConfiguredMember configuredMember;
+    private Optional<DataDirectory> dataDirectory = Optional.empty();
 
     TestEngine(EngineFixture fixture, EtcdUnit unit, ClusterObserver observer, OperationStore store, Time time) {
         this.etcd = fixture.etcd();
@@ -77,6 +79,11 @@ public final class TestEngine {
         return this;
     }
 
+    TestEngine withDataDirectory(Path directory) {
+        dataDirectory = Optional.of(new DataDirectory(directory, Optional.empty()));
+        return this;
+    }
+
     public LocalEtcd localEtcd() {
         return localEtcd;
     }
@@ -107,7 +114,7 @@ public final class TestEngine {
         GateCheck gates = new GateCheck(localEtcd, observer, coordination);
         OtherClusters otherClusters = new OtherClusters(
                 connections, List.of(), observer::observeCluster, members -> {}, observer::observe, time);
-        MemberData memberData = new MemberData(Optional.empty(), Path.of("/nonexistent"));
+        MemberData memberData = new MemberData(dataDirectory, Path.of("/nonexistent"));
         RestoredData restoredData = new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of());
         StorageLimits storage = new StorageLimits(
                 OptionalLong::empty, () -> OptionalLong.of(Long.MAX_VALUE), member -> OptionalLong.empty());

@@ -267,6 +267,8 @@ class SystemdUnitTest {
 
         systemd.setProperties(RUNNING);
         assertEquals(List.of("starting"), unit().invocationLog(100));
+        systemd.setProperties(RESTARTING);
+        assertEquals(List.of("logged early", "starting", "no such directory"), unit().invocationLog(100));
         systemd.setProperties(FAILED);
         assertEquals(List.of("logged early", "starting", "no such directory"), unit().invocationLog(100));
         Files.writeString(invocationLog, "starting\nmember a\nmember b\nended\n");

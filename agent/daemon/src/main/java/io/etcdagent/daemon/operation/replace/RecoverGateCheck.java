@@ -82,6 +82,17 @@ final class RecoverGateCheck implements OperationGates {
         return evaluate(request, observation, lockState, recordState, diagnose(observation));
     }
 
+    /** Leaves the decision about a unit in a restart loop to {@link #evaluateUnderLock}, which can wait for a stable state. */
+    @Override
+    public List<GateView> failedGates(OperationRequest request) {
+        List<GateView> failedGates = Gate.failed(dryRun(request));
+        try {
+            return hasLocalFailure(failedGates) && localEtcd.unit().state().isInRestartLoop() ? List.of() : failedGates;
+        } catch (UnitException ignored) {
+            return failedGates;
+        }
+    }
+
     /**
      * {@inheritDoc}
      *
