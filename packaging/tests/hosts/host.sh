@@ -16,7 +16,7 @@ hosts_setup() {
     hosts_base=$(base_directory) || die "cannot build the base image"
     ip netns add "$bridge_netns"
     ip -n "$bridge_netns" link set lo up
-    # Without its own MAC address, the bridge would use that of a port and change it when that host is destroyed.
+    # Without its own MAC address, the bridge would inherit a port's, which changes when that host is destroyed.
     ip -n "$bridge_netns" link add br0 address 02:00:00:00:00:ff type bridge
     ip -n "$bridge_netns" addr add 10.77.0.1/24 dev br0
     ip -n "$bridge_netns" link set br0 up
