@@ -1443,7 +1443,7 @@ components:
     OperationView:
       description: An operation on this node.
       type: object
-      required: [id, kind, memberId, memberName, state, phase, message, requestedBy, reason, startedAt, gates]
+      required: [id, kind, memberId, memberName, state, phase, message, requestedBy, reason, startedAt, gates, skipped]
       properties:
         id: { type: string }
         kind: { $ref: "#/components/schemas/OperationKind" }
@@ -1459,6 +1459,7 @@ components:
         dbSize: { $ref: "#/components/schemas/DbSizeChange", description: Set after a successful defragmentation. }
         notice: { $ref: "#/components/schemas/Notice", description: "The structured form of the message, once the operation has ended." }
         targetCluster: { type: string, description: The ID of the cluster that a join has found at its endpoint. }
+        skipped: { type: boolean, description: Whether the operation succeeded because it had nothing to do. }
         gates:
           type: array
           description: |

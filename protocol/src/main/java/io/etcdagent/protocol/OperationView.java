@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param dbSize the result of a successful defragmentation
  * @param notice the structured form of the message, once the operation has finished
  * @param targetCluster the hexadecimal ID of the cluster that a join has found at its endpoint
+ * @param skipped whether the operation succeeded because it had nothing to do
  */
 @Json
 public record OperationView(
@@ -31,7 +32,8 @@ public record OperationView(
         List<GateView> gates,
         @Nullable DbSizeChange dbSize,
         @Nullable Notice notice,
-        @Nullable String targetCluster) {
+        @Nullable String targetCluster,
+        boolean skipped) {
 
     /** The size of a member's database file before and after defragmentation. */
     @Json

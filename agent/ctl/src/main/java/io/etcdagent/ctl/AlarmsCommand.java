@@ -69,13 +69,8 @@ class AlarmsCommand implements Subcommand {
             })
     static final class ClearCommand implements Subcommand {
 
-        @Option(names = "--dry-run", description = "Show the plan without changing anything")
-        private boolean dryRun;
-
-        @Option(
-                names = {"-y", "--yes"},
-                description = "Do not ask for confirmation")
-        private boolean yes;
+        @Mixin
+        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
         @Option(
                 names = "--keep-revisions",
@@ -91,13 +86,11 @@ class AlarmsCommand implements Subcommand {
                 throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = OperationRequest.of(OperationKind.CLEAR_ALARM)
                     .withReason(reason.text())
-                    .withDryRun(dryRun)
                     .withKeepRevisions(keepRevisions);
-            OperationRunner runner = new OperationRunner(ctl);
-            return dryRun || yes
-                    ? runner.run(request)
-                    : runner.runIfConfirmed(
+            return new OperationRunner(ctl)
+                    .runIfConfirmed(
                             request,
+                            confirmation,
                             plan ->
                                     "Current values are kept. Permanently delete old revisions and defragment all members?");
         }

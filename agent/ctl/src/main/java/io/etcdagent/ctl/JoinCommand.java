@@ -2,7 +2,6 @@ package io.etcdagent.ctl;
 
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
@@ -36,13 +35,8 @@ final class JoinCommand extends OperationCommands.OperationCommand {
     @Option(names = "--replace", paramLabel = "MEMBER", description = "Name or ID of the member to remove")
     private @Nullable String replace;
 
-    @Option(names = "--dry-run", description = "Show the cluster and the plan without changing anything")
-    private boolean dryRun;
-
-    @Option(
-            names = {"-y", "--yes"},
-            description = "Do not ask for confirmation")
-    private boolean yes;
+    @Mixin
+    private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
     @Mixin
     private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
@@ -55,25 +49,12 @@ final class JoinCommand extends OperationCommands.OperationCommand {
         OperationRequest request = request(OperationKind.JOIN)
                 .withEndpoint(endpoint.replaceFirst("/$", ""))
                 .withMember(replace)
-                .withSettleSeconds(settle.seconds())
-                .withDryRun(dryRun);
-        OperationRunner runner = new OperationRunner(ctl);
-        if (dryRun || yes) {
-            return runner.run(request);
-        }
-        ctl.requireInteractive();
-        OperationView plan = runner.runToCompletion(request.withDryRun(true));
-        if (plan.state() != OperationState.SUCCEEDED) {
-            return ExitCode.REFUSED;
-        }
-        if (plan.gates().isEmpty()) {
-            // This host is already a member.
-            return ExitCode.OK;
-        }
-        String question = "Add " + plan.memberName() + " to cluster " + plan.targetCluster()
+                .withSettleSeconds(settle.seconds());
+        return new OperationRunner(ctl).runIfConfirmed(request, confirmation, this::confirmationPrompt);
+    }
+
+    private String confirmationPrompt(OperationView plan) {
+        return "Add " + plan.memberName() + " to cluster " + plan.targetCluster()
                 + (replace == null ? "" : " and permanently remove " + replace) + "?";
-        return ctl.terminal().confirm(question)
-                ? runner.run(request.withCluster(plan.targetCluster()))
-                : ctl.reportNotConfirmed();
     }
 }

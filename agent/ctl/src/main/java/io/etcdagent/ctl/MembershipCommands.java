@@ -20,13 +20,8 @@ final class MembershipCommands {
     /** The base class of commands that show their plan and ask for confirmation. */
     private abstract static class MembershipCommand extends OperationCommands.OperationCommand {
 
-        @Option(names = "--dry-run", description = "Show the plan without changing anything")
-        private boolean dryRun;
-
-        @Option(
-                names = {"-y", "--yes"},
-                description = "Do not ask for confirmation")
-        private boolean yes;
+        @Mixin
+        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
         abstract OperationRequest request() throws CommandException;
 
@@ -35,9 +30,7 @@ final class MembershipCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            OperationRequest request = request().withDryRun(dryRun);
-            OperationRunner runner = new OperationRunner(ctl);
-            return dryRun || yes ? runner.run(request) : runner.runIfConfirmed(request, this::confirmationPrompt);
+            return new OperationRunner(ctl).runIfConfirmed(request(), confirmation, this::confirmationPrompt);
         }
     }
 

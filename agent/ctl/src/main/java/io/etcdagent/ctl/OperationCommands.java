@@ -314,13 +314,8 @@ final class OperationCommands {
             })
     static final class RecoverCommand extends OperationCommand {
 
-        @Option(names = "--dry-run", description = "Show the plan without changing anything")
-        private boolean dryRun;
-
-        @Option(
-                names = {"-y", "--yes"},
-                description = "Do not ask for confirmation")
-        private boolean yes;
+        @Mixin
+        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
         @Mixin
         private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
@@ -328,13 +323,8 @@ final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            OperationRequest request = request(OperationKind.RECOVER)
-                    .withSettleSeconds(settle.seconds())
-                    .withDryRun(dryRun);
-            OperationRunner runner = new OperationRunner(ctl);
-            return dryRun || yes
-                    ? runner.run(request)
-                    : runner.runIfConfirmed(request, RecoverCommand::confirmationPrompt);
+            OperationRequest request = request(OperationKind.RECOVER).withSettleSeconds(settle.seconds());
+            return new OperationRunner(ctl).runIfConfirmed(request, confirmation, RecoverCommand::confirmationPrompt);
         }
 
         private static String confirmationPrompt(OperationView plan) {

@@ -43,18 +43,33 @@ final class OperationRunner {
         return ExitCode.of(runToCompletion(request).state());
     }
 
-    /** Shows a dry run first, and runs the operation only if the dry run succeeds and the operator confirms. */
-    ExitCode runIfConfirmed(OperationRequest request, Function<OperationView, String> prompt)
+    /**
+     * Runs an operation that needs confirmation. Without {@code --dry-run} or {@code --yes}, shows a dry run first, and
+     * continues only if there is something to do and the operator confirms it.
+     *
+     * @param prompt returns the question for the result of the dry run
+     */
+    ExitCode runIfConfirmed(
+            OperationRequest request,
+            RequestOptions.ConfirmationOptions options,
+            Function<OperationView, String> prompt)
             throws AgentException, CommandException, IOException, InterruptedException {
+        if (options.isDryRun() || options.isConfirmed()) {
+            return run(request.withDryRun(options.isDryRun()));
+        }
         ctl.requireInteractive();
         OperationView plan = runToCompletion(request.withDryRun(true));
         if (plan.state() != OperationState.SUCCEEDED) {
             return ExitCode.REFUSED;
         }
+        if (plan.skipped()) {
+            return ExitCode.OK;
+        }
         if (!terminal.confirm(prompt.apply(plan))) {
             return ctl.reportNotConfirmed();
         }
-        return run(request);
+        // The agent refuses a join if the endpoint no longer belongs to the cluster that was confirmed.
+        return run(plan.targetCluster() == null ? request : request.withCluster(plan.targetCluster()));
     }
 
     /** Runs an operation and returns its final state. */

@@ -32,6 +32,26 @@ final class RequestOptions {
         }
     }
 
+    /** The options of a command that shows its plan and asks for confirmation. */
+    static final class ConfirmationOptions {
+
+        @Option(names = "--dry-run", description = "Show the plan without changing anything")
+        private boolean dryRun;
+
+        @Option(
+                names = {"-y", "--yes"},
+                description = "Do not ask for confirmation")
+        private boolean yes;
+
+        boolean isDryRun() {
+            return dryRun;
+        }
+
+        boolean isConfirmed() {
+            return yes;
+        }
+    }
+
     static final class SettleOption {
 
         @Option(

@@ -76,16 +76,11 @@ final class RolloutCommands {
                                 + " local time). Remaining members wait for the next window")
         private @Nullable String window;
 
-        @Option(names = "--dry-run", description = "Show the plan without changing anything")
-        private boolean dryRun;
+        @Mixin
+        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
         @Option(names = "--detach", description = "Return as soon as the rollout has started")
         private boolean detach;
-
-        @Option(
-                names = {"-y", "--yes"},
-                description = "Do not ask for confirmation")
-        private boolean yes;
 
         @Mixin
         private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
@@ -96,7 +91,7 @@ final class RolloutCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            if (dryRun && detach) {
+            if (confirmation.isDryRun() && detach) {
                 throw usage("--detach and --dry-run cannot be used together.");
             }
             RolloutRequest request = RolloutRequest.of(RolloutKind.RESTART)
@@ -106,9 +101,9 @@ final class RolloutCommands {
                     .withMembers(parseMembers())
                     .withIfVersionOlderThan(ifVersionOlderThan)
                     .withFailureBudget(failureBudget)
-                    .withDryRun(dryRun)
+                    .withDryRun(confirmation.isDryRun())
                     .withWindow(window);
-            return start(ctl, request, yes, detach);
+            return start(ctl, request, confirmation.isConfirmed(), detach);
         }
 
         /** Returns the selected members, or null for all members. */

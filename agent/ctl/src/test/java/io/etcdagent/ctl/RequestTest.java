@@ -188,6 +188,31 @@ final class RequestTest extends CtlFixture {
         assertEquals(List.of(true), dryRunFlags(agent));
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"join http://10.0.0.1:2379", "update-peer-url"})
+    void prompt_nothingToDo_isSkipped(String commandLine) throws IOException {
+        FakeAgent agent = startAgent(FakeAgent.json(ResponseFixtures.successfulDryRun(null, /* skipped= */ true)));
+        input = "y";
+
+        assertEquals(0, ctl(CtlRun.split(commandLine)).exitCode());
+
+        assertEquals(List.of(true), dryRunFlags(agent));
+    }
+
+    @Test
+    void join_confirmed_sendsClusterIdOfDryRun() throws IOException {
+        FakeAgent agent = startAgent(FakeAgent.json(ResponseFixtures.successfulDryRun("2a", /* skipped= */ false)));
+        input = "y";
+
+        ctl("join", "http://10.0.0.1:2379");
+
+        assertEquals(
+                Messages.toJson(OperationRequest.of(OperationKind.JOIN)
+                        .withEndpoint("http://10.0.0.1:2379")
+                        .withCluster("2a")),
+                bodies(agent).get(1));
+    }
+
     @Test
     void rebuild_sendsTypedClusterName() throws IOException {
         FakeAgent agent = startAgent(

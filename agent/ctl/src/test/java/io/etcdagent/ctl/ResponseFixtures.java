@@ -87,7 +87,28 @@ final class ResponseFixtures {
                 List.of(gates),
                 null,
                 notice,
-                null);
+                null,
+                false);
+    }
+
+    static OperationView successfulDryRun(@Nullable String targetCluster, boolean skipped) {
+        return new OperationView(
+                "op-7",
+                OperationKind.JOIN,
+                "1f",
+                "etcd-1",
+                OperationState.SUCCEEDED,
+                Phase.CHECK,
+                "Done.",
+                "uid 0",
+                "",
+                STARTED_AT,
+                STARTED_AT,
+                List.of(),
+                null,
+                null,
+                targetCluster,
+                skipped);
     }
 
     static OperationEvent event(long sequence, OperationKind kind, OperationState state, Phase phase, String message) {

@@ -109,7 +109,8 @@ class AgentClientTest {
                 List.of(),
                 null,
                 null,
-                null);
+                null,
+                false);
     }
 
     @Test

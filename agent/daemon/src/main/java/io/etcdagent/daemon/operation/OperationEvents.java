@@ -51,7 +51,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     private final Deque<OperationEvent> events = new ArrayDeque<>();
     private List<String> awaitedGates = List.of();
     private Deadline nextWaitingReport;
-    private boolean skipped;
+
     private @Nullable String targetCluster;
 
     /**
@@ -80,7 +80,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 List.of(),
                 null,
                 null,
-                null);
+                null,
+                false);
         publish();
     }
 
@@ -107,11 +108,6 @@ public final class OperationEvents implements MemberStart.ProgressListener {
 
     boolean isRunning() {
         return view().state() == OperationState.RUNNING;
-    }
-
-    /** Returns whether the operation succeeded because it had nothing to do. Not restored after an agent restart. */
-    public synchronized boolean isSkipped() {
-        return skipped;
     }
 
     /** Returns the retained events, oldest first. */
@@ -145,6 +141,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     public void recordHeartbeat() {
         heartbeat.recordProgress();
     }
+
     /** Sets the cluster that a join has found. It is published with the next event. */
     public synchronized void setTargetCluster(ClusterId cluster) {
         targetCluster = cluster.hex();
@@ -176,7 +173,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     }
 
     synchronized void complete(OperationResult result) {
-        skipped = result.skipped();
+
         update(view.phase(), result);
     }
 
@@ -205,7 +202,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 status.gates(),
                 status.space(),
                 running ? null : status.notice(),
-                targetCluster);
+                targetCluster,
+                status.skipped());
         publish();
     }
 

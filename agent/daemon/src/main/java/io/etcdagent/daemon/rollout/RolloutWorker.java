@@ -246,7 +246,7 @@ final class RolloutWorker {
         if (events.isPresent()) {
             OperationView operation = events.get().view();
             cancelIfSuspended(rollout, operation);
-            reportOperation(rollout, localMember, operation, events.get().isSkipped());
+            reportOperation(rollout, localMember, operation);
             return;
         }
         Optional<Notice> blocker = blocker();
@@ -290,8 +290,7 @@ final class RolloutWorker {
         }
     }
 
-    private void reportOperation(
-            Rollout rollout, RolloutMemberView localMember, OperationView operation, boolean skipped)
+    private void reportOperation(Rollout rollout, RolloutMemberView localMember, OperationView operation)
             throws CoordinationException {
         if (operation.state() == OperationState.CANCELED && canceled) {
             String cause =
@@ -305,7 +304,7 @@ final class RolloutWorker {
         }
         RolloutMemberState state = switch (operation.state()) {
             case RUNNING -> RolloutMemberState.RUNNING;
-            case SUCCEEDED -> skipped ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
+            case SUCCEEDED -> operation.skipped() ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
             case REFUSED, CANCELED, FAILED -> RolloutMemberState.FAILED;
         };
         // etcd's log can explain a failure only if the operation affected etcd.

@@ -155,7 +155,8 @@ public final class Samples {
                 List.of(gates),
                 null,
                 null,
-                null);
+                null,
+                false);
     }
 
     /** Returns a disruption record for member node2. */
