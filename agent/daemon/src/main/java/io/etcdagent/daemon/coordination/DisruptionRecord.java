@@ -119,6 +119,11 @@ public final class DisruptionRecord {
         return Optional.of(new StoredDisruption(disruption, keyValue.createRevision(), keyValue.modRevision()));
     }
 
+    /** Reads the record, if it belongs to the given operation. */
+    public Optional<StoredDisruption> readIfOwnedBy(String operationId) throws CoordinationException {
+        return read().filter(stored -> stored.disruption().operation().equals(operationId));
+    }
+
     /**
      * Creates the record, in a transaction that requires that the lock key still exists and that there is no record
      * yet.
@@ -173,6 +178,14 @@ public final class DisruptionRecord {
         Optional<StoredDisruption> remaining = commit(removal, "delete");
         if (remaining.isPresent() && remaining.get().token() == token) {
             throw new CoordinationException("The disruption record " + keys.disruption() + " was not deleted");
+        }
+    }
+
+    /** Deletes the record, if it belongs to the given operation. */
+    public void clearIfOwnedBy(String operationId) throws CoordinationException {
+        Optional<StoredDisruption> stored = readIfOwnedBy(operationId);
+        if (stored.isPresent()) {
+            clear(stored.get().token());
         }
     }
 

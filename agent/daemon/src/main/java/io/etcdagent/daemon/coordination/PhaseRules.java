@@ -31,8 +31,9 @@ import java.util.Set;
 public final class PhaseRules {
 
     private static final Set<Phase> START_REACHED = EnumSet.of(START, CATCH_UP, PROMOTE, VERIFY, COMPARE, CLEANUP);
-    private static final Set<Phase> REPLACEMENT_COMMITTED = union(START_REACHED, REMOVE, ADD, BOOTSTRAP, MOVE_ASIDE);
-    private static final Set<Phase> STOP_REACHED = union(REPLACEMENT_COMMITTED, STOP, HOOK, Phase.UPDATE);
+    private static final Set<Phase> MEMBERSHIP_CHANGE_COMMITTED =
+            union(START_REACHED, REMOVE, ADD, BOOTSTRAP, MOVE_ASIDE);
+    private static final Set<Phase> STOP_REACHED = union(MEMBERSHIP_CHANGE_COMMITTED, STOP, HOOK, Phase.UPDATE);
     private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, RESCUE_TIMER);
     private static final Set<Phase> MAINTENANCE_REACHED = union(TIMER_REACHED, COMPACT, DEFRAGMENT);
 
@@ -76,14 +77,14 @@ public final class PhaseRules {
     }
 
     /**
-     * Returns whether a replacement is past its point of no return. For a recovery, that point is the removal of the
-     * old member. For a rebuild, which removes no member, it is {@link Phase#MOVE_ASIDE}.
+     * Returns whether a membership change is past its point of no return. That point is usually {@link Phase#REMOVE}.
+     * For a rebuild, which removes no member, it is {@link Phase#MOVE_ASIDE}.
      */
-    public static boolean isCommittedReplacement(OperationKind kind, Phase phase) {
+    public static boolean isCommittedMembershipChange(OperationKind kind, Phase phase) {
         if (kind == OperationKind.UPDATE_PEER_URL) {
             // From the start phase on, crash recovery completes it like a restart.
             return phase == Phase.UPDATE;
         }
-        return kind.changesMembership() && REPLACEMENT_COMMITTED.contains(phase);
+        return kind.changesMembership() && MEMBERSHIP_CHANGE_COMMITTED.contains(phase);
     }
 }

@@ -286,7 +286,7 @@ record Evidence(
         List<Member> servingVoters = cluster().servingVoters();
         return servingVoters.isEmpty() || cluster().isListStale()
                 ? ConditionResult.unmet("The member list is not confirmed by a quorum.")
-                : ConditionResult.met(servingVoters.stream().map(Member::label).collect(Collectors.joining(", "))
+                : ConditionResult.met(Member.labels(servingVoters)
                         + " form the quorum of cluster "
                         + cluster().members().orElseThrow().clusterId().hex() + ".");
     }

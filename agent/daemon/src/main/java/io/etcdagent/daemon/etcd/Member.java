@@ -2,6 +2,7 @@ package io.etcdagent.daemon.etcd;
 
 import java.net.URI;
 import java.util.List;
+import java.util.stream.Collectors;
 
 /**
  * An entry of the member list.
@@ -28,5 +29,10 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
     /** Returns the name and ID for use in messages. */
     public String label() {
         return (name.isEmpty() ? "(unstarted)" : name) + " (" + id.hex() + ")";
+    }
+
+    /** Returns the labels of the members, separated by commas. */
+    public static String labels(List<Member> members) {
+        return members.stream().map(Member::label).collect(Collectors.joining(", "));
     }
 }

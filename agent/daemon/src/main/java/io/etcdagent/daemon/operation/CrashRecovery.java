@@ -148,7 +148,7 @@ final class CrashRecovery {
             recoverWithoutCheckpoint(node);
             return new PendingWork.Cleanup(e.notice());
         }
-        if (latest != null && latest.isUncommittedReplacement()) {
+        if (latest != null && latest.isUncommittedMembershipChange()) {
             return cleanUpReplacement(latest);
         }
         OperationCheckpoint running = latest != null && latest.isRunning() ? latest : null;

@@ -23,6 +23,10 @@ import java.util.Optional;
  */
 public final class MemberRemoval {
 
+    /** Part of the result of every operation that adds or removes a client URL. */
+    public static final String CLIENT_ENDPOINTS_REMINDER =
+            "Clients with fixed endpoints, such as kube-apiserver and Patroni, must be updated.";
+
     /** etcd refuses to remove a live voter until the others have been connected for 5 s (mayRemoveMember in server.go). */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(30);
 
@@ -121,6 +125,6 @@ public final class MemberRemoval {
                 cluster.find(member).isPresent()
                         ? "After the removal, " + Character.toLowerCase(tolerance.charAt(0)) + tolerance.substring(1)
                         : tolerance,
-                "Clients with fixed endpoints, such as kube-apiserver and Patroni, must be updated.");
+                CLIENT_ENDPOINTS_REMINDER);
     }
 }

@@ -8,6 +8,9 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -55,6 +58,9 @@ public record OperationCheckpoint(
         @Nullable Baseline baseline,
         @Nullable String holdDownReason,
         boolean mismatch) {
+
+    private static final DateTimeFormatter SUFFIX_TIME_FORMAT =
+            DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
     /**
      * The state before the stop, which an undo restores and the verification compares against.
@@ -199,23 +205,28 @@ public record OperationCheckpoint(
 
     /**
      * Returns whether etcd must stay down, after an explicit stop or because starting it is unsafe. An uncommitted
-     * replacement inherits this from the previous operation.
+     * membership change inherits this from the previous operation.
      */
     boolean keepsMemberDown() {
-        if (isUncommittedReplacement()) {
+        if (isUncommittedMembershipChange()) {
             return previous != null && previous.keepsMemberDown();
         }
         return (needsExplicitStart() && kind == OperationKind.STOP) || (isRunning() && holdDownReason != null);
     }
 
-    /** Returns whether this is a running recovery or rebuild that is past its point of no return. */
-    public boolean isCommittedReplacement() {
-        return isRunning() && PhaseRules.isCommittedReplacement(kind, phase);
+    /** Returns whether this is a running membership change that is past its point of no return. */
+    public boolean isCommittedMembershipChange() {
+        return isRunning() && PhaseRules.isCommittedMembershipChange(kind, phase);
     }
 
-    /** Returns whether this is a running recovery or rebuild that can still be undone. */
-    boolean isUncommittedReplacement() {
-        return isRunning() && kind.changesMembership() && !isCommittedReplacement() && !hasReachedStart();
+    /** Returns whether this is a running membership change that can still be undone. */
+    boolean isUncommittedMembershipChange() {
+        return isRunning() && kind.changesMembership() && !isCommittedMembershipChange() && !hasReachedStart();
+    }
+
+    /** Returns the suffix for the data that this operation moves aside: the old member's ID and the start time. */
+    public String oldDataSuffix() {
+        return "removed-" + memberId + "-" + SUFFIX_TIME_FORMAT.format(Instant.parse(startedAt));
     }
 
     private OperationCheckpoint copy(Consumer<Builder> change) {

@@ -89,7 +89,7 @@ public final class OperationRun {
     /**
      * Creates a run without starting it.
      *
-     * @param checkpoint the checkpoint of a new operation, or of a committed replacement that is being resumed
+     * @param checkpoint the checkpoint of a new operation, or of a committed membership change that is being resumed
      * @param gateTimeout how long to wait for failing gates before the operation is refused
      */
     OperationRun(
@@ -113,10 +113,10 @@ public final class OperationRun {
         this.timerRenewal = new RescueTimerRenewal(unit, time);
         // Canceling a start would leave the member down.
         boolean committed =
-                request.dryRun() || request.kind() == OperationKind.START || checkpoint.isCommittedReplacement();
+                request.dryRun() || request.kind() == OperationKind.START || checkpoint.isCommittedMembershipChange();
         this.stage = new AtomicReference<>(committed ? Stage.COMMITTED : Stage.CANCELABLE);
         this.cancelSignal = time.signal();
-        if (checkpoint.isCommittedReplacement()) {
+        if (checkpoint.isCommittedMembershipChange()) {
             // The store already holds this operation, and a rebuild may still be undone.
             previous = checkpoint.previous();
             previousLoaded = true;

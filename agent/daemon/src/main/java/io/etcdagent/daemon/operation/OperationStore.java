@@ -65,7 +65,7 @@ public interface OperationStore {
         if (operation == null
                 || operation.state() != OperationState.RUNNING
                 || !operation.kind().createsNewMember()
-                || !PhaseRules.isCommittedReplacement(operation.kind(), operation.phase())) {
+                || !PhaseRules.isCommittedMembershipChange(operation.kind(), operation.phase())) {
             return report;
         }
         // The new data has new IDs. A rebuilt cluster has no other members, and its backup may be of any version.

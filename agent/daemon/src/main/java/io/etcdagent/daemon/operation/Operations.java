@@ -584,10 +584,10 @@ public final class Operations implements AutoCloseable {
     private void processPendingWork() throws InterruptedException {
         PendingWork pending;
         try {
-            Optional<OperationCheckpoint> replacement = findCommittedReplacement();
-            if (replacement.isPresent()) {
+            Optional<OperationCheckpoint> committed = findCommittedMembershipChange();
+            if (committed.isPresent()) {
                 if (isDue(nextResume)) {
-                    resumeReplacement(replacement.get());
+                    resumeMembershipChange(committed.get());
                 }
                 return;
             }
@@ -613,17 +613,17 @@ public final class Operations implements AutoCloseable {
         pendingWorkChecked = true;
     }
 
-    private Optional<OperationCheckpoint> findCommittedReplacement() {
+    private Optional<OperationCheckpoint> findCommittedMembershipChange() {
         try {
-            return coordination.store().read().filter(OperationCheckpoint::isCommittedReplacement);
+            return coordination.store().read().filter(OperationCheckpoint::isCommittedMembershipChange);
         } catch (OperationStoreException ignored) {
             // Crash recovery reports the error.
             return Optional.empty();
         }
     }
 
-    /** Resumes a replacement under its original ID, so that its subscribers receive the remaining events. */
-    private void resumeReplacement(OperationCheckpoint checkpoint) {
+    /** Resumes a membership change under its original ID, so that its subscribers receive the remaining events. */
+    private void resumeMembershipChange(OperationCheckpoint checkpoint) {
         Optional<PendingWork> blocker = crashRecovery.prepareResume(checkpoint);
         if (blocker.isPresent()) {
             nextResume = time.after(RESUME_DELAY);

@@ -237,10 +237,14 @@ public final class SafeStop {
     }
 
     /**
-     * Recreates the disruption record of an operation that is past its point of no return, after the record was removed
-     * externally. Waits for the restart lock like any other operation.
+     * Takes over the disruption record of a resumed operation that is past its point of no return. If the record was
+     * removed, waits for the restart lock like any other operation and recreates it.
      */
     public void restoreRecord() throws OperationAbortedException, CoordinationException, InterruptedException {
+        if (run.findRecord().isPresent()) {
+            run.takeOverRecord();
+            return;
+        }
         try {
             awaitLock();
             run.writeRecord(claim().lockKey());

@@ -269,7 +269,7 @@ public final class RolloutPlanner {
                     .toList();
             if (matches.size() != 1) {
                 throw invalid((matches.isEmpty() ? "No member is named '" : "Several members are named '") + name
-                        + "'. Members: " + members.stream().map(Member::label).collect(Collectors.joining(", ")) + ".");
+                        + "'. Members: " + Member.labels(members) + ".");
             }
             if (matches.get(0).learner()) {
                 throw invalid(matches.get(0).label() + " is a learner. Rollouts include only voters.");

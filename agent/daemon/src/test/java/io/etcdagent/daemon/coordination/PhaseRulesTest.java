@@ -29,7 +29,7 @@ class PhaseRulesTest {
 
     /**
      * The columns give the expected results of mayHaveAffectedEtcd (for operations that leave etcd running),
-     * mayHaveArmedTimer, mayHaveStoppedEtcd, isAfterStop, needsExplicitStart, isCommittedReplacement and
+     * mayHaveArmedTimer, mayHaveStoppedEtcd, isAfterStop, needsExplicitStart, isCommittedMembershipChange and
      * hasReachedStart.
      */
     private static final String TABLE = """
@@ -93,7 +93,7 @@ class PhaseRulesTest {
                     kind == OperationKind.UPDATE_PEER_URL
                             ? phase == Phase.UPDATE
                             : REPLACEMENT_KINDS.contains(kind) && columns.get(5),
-                    PhaseRules.isCommittedReplacement(kind, phase),
+                    PhaseRules.isCommittedMembershipChange(kind, phase),
                     name);
             assertEquals(
                     !online && kind != OperationKind.LEAVE && columns.get(6),

@@ -216,8 +216,8 @@ class CrashRecoveryIT {
 
     @ParameterizedTest
     @CsvSource({"RECOVER, true, 0", "REBUILD, true, 0", "RECOVER, false, 1", "REBUILD, false, 1"})
-    void reconcile_uncommittedReplacement_restoresUnitState(OperationKind kind, boolean wasDown, int expectedStarts)
-            throws Exception {
+    void reconcile_uncommittedMembershipChange_restoresUnitState(
+            OperationKind kind, boolean wasDown, int expectedStarts) throws Exception {
         store.checkpoint = Optional.of(EngineFixture.checkpoint(kind, Phase.STOP, null, null)
                 .withBaseline(new OperationCheckpoint.Baseline(wasDown, List.of(), 0)));
 

@@ -54,19 +54,21 @@ class OperationCheckpointTest {
 
     /** A rebuild has no lock, so it moves the old data aside as late as possible. After that, it must complete. */
     @Test
-    void isCommittedReplacement_fromRemoveOrMoveAsidePhase() {
+    void isCommittedMembershipChange_fromRemoveOrMoveAsidePhase() {
         assertEquals(
                 phasesFrom(Phase.REMOVE),
-                matchingPhases(OperationKind.RECOVER, OperationCheckpoint::isCommittedReplacement));
+                matchingPhases(OperationKind.RECOVER, OperationCheckpoint::isCommittedMembershipChange));
         assertEquals(
                 phasesBefore(Phase.REMOVE),
-                matchingPhases(OperationKind.RECOVER, OperationCheckpoint::isUncommittedReplacement));
-        assertTrue(matchingPhases(OperationKind.REBUILD, OperationCheckpoint::isCommittedReplacement)
+                matchingPhases(OperationKind.RECOVER, OperationCheckpoint::isUncommittedMembershipChange));
+        assertTrue(matchingPhases(OperationKind.REBUILD, OperationCheckpoint::isCommittedMembershipChange)
                 .containsAll(phasesFrom(Phase.MOVE_ASIDE)));
-        assertTrue(matchingPhases(OperationKind.REBUILD, OperationCheckpoint::isUncommittedReplacement)
+        assertTrue(matchingPhases(OperationKind.REBUILD, OperationCheckpoint::isUncommittedMembershipChange)
                 .contains(Phase.STOP));
-        assertEquals(NO_PHASES, matchingPhases(OperationKind.RESTART, OperationCheckpoint::isCommittedReplacement));
-        assertEquals(NO_PHASES, matchingPhases(OperationKind.RESTART, OperationCheckpoint::isUncommittedReplacement));
+        assertEquals(
+                NO_PHASES, matchingPhases(OperationKind.RESTART, OperationCheckpoint::isCommittedMembershipChange));
+        assertEquals(
+                NO_PHASES, matchingPhases(OperationKind.RESTART, OperationCheckpoint::isUncommittedMembershipChange));
     }
 
     @ParameterizedTest
@@ -76,8 +78,9 @@ class OperationCheckpointTest {
                 checkpoint(kind, Phase.STOP, "run-1", null).withState(OperationState.FAILED);
 
         assertEquals(Optional.empty(), finished.findUnfinished());
-        assertFalse(
-                finished.keepsMemberDown() || finished.isCommittedReplacement() || finished.isUncommittedReplacement());
+        assertFalse(finished.keepsMemberDown()
+                || finished.isCommittedMembershipChange()
+                || finished.isUncommittedMembershipChange());
     }
 
     /** An agent that crashes during the recovery must not start a member that is stopped for maintenance. */

@@ -72,7 +72,7 @@ final class LeaveOperation extends MembershipOperation {
     protected OperationResult run() throws InterruptedException {
         try {
             Optional<ClusterView> remainingCluster =
-                    run.checkpoint().isCommittedReplacement() ? resume() : checkAndRemove();
+                    run.checkpoint().isCommittedMembershipChange() ? resume() : checkAndRemove();
             return remainingCluster.map(this::decommission).orElseGet(this::unconfirmedRemoval);
         } catch (OperationAbortedException e) {
             return run.undo(e);
@@ -133,7 +133,7 @@ final class LeaveOperation extends MembershipOperation {
             // A previous operation may have left the timer armed.
             run.timerRenewal().disarm();
             unit.stop(SafeStop.STOP_TIMEOUT);
-            String suffix = "removed-" + member.hex() + "-" + run.id();
+            String suffix = run.checkpoint().oldDataSuffix();
             data.moveAside(suffix);
             oldData = data.findMovedAside(suffix);
         } catch (IOException | UnitException e) {

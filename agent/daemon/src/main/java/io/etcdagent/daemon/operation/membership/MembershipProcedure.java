@@ -2,7 +2,6 @@ package io.etcdagent.daemon.operation.membership;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -80,10 +79,7 @@ abstract class MembershipProcedure implements ResumableProcedure {
             }
         }
         Coordination coordination = services.coordination();
-        Optional<StoredDisruption> stored = coordination.record().read();
-        if (stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operationId())) {
-            coordination.record().clear(stored.get().token());
-        }
+        coordination.record().clearIfOwnedBy(checkpoint.operationId());
         coordination.store().write(checkpoint.afterUndo(OperationState.FAILED));
     }
 }

@@ -71,7 +71,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     @Override
     protected OperationResult run() throws InterruptedException {
         try {
-            if (run.checkpoint().isCommittedReplacement()) {
+            if (run.checkpoint().isCommittedMembershipChange()) {
                 return resume();
             }
             Optional<OperationResult> skipped = skipIfUpToDate();
@@ -239,7 +239,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
             this.localEtcd = services.localEtcd();
             this.member = run.node().member();
             // A resumed operation has passed its gates before, so the operator has accepted any unavoidable outage.
-            this.allowOutage = run.request().allowOutage() || run.checkpoint().isCommittedReplacement();
+            this.allowOutage = run.request().allowOutage() || run.checkpoint().isCommittedMembershipChange();
         }
 
         PreflightReport runPreflight() {

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.operation.JoinPlan;
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
+import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationEvents;
@@ -91,7 +92,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 services.etcd(),
                 services.memberData(),
                 services.stagingEtcd(),
-                Optional.of(this));
+                this);
     }
 
     @Override
@@ -105,7 +106,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
 
     @Override
     protected OperationResult run() throws InterruptedException {
-        if (run.checkpoint().isCommittedReplacement()) {
+        if (run.checkpoint().isCommittedMembershipChange()) {
             return resume();
         }
         run.events().enterPhase(Phase.CHECK, "checking the gates");
@@ -223,11 +224,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         run.events().enterPhase(phase, "resuming the join in phase " + phase.wireName());
         replacement.plan().added().ifPresent(run::setMember);
         try {
-            if (run.findRecord().isPresent()) {
-                run.takeOverRecord();
-            } else {
-                stop.restoreRecord();
-            }
+            stop.restoreRecord();
         } catch (CoordinationException | OperationAbortedException e) {
             return replacement.unfinishedResult("Cannot restore the disruption record: " + e.getMessage());
         }
@@ -238,10 +235,22 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 .flatMap(cluster::find)
                 .filter(member -> !member.learner() && cluster.liveness(member) == Liveness.ALIVE);
         if (revivedMember.isPresent()) {
-            return handleFailure(
+            return replacement.handleFailure(
                     revivedMember.get().label() + " was to be removed as a dead member, but is running again.");
         }
         return replacement.resume();
+    }
+
+    /** The gates of a join require an etcd version that supports learners. */
+    @Override
+    public boolean addsLearner(ReplacementContext context) {
+        return true;
+    }
+
+    @Override
+    public OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException {
+        throw new RetryLaterException(
+                "etcd refuses to add a member while a voter is down: " + Member.labels(downVoters) + ".");
     }
 
     @Override
@@ -279,7 +288,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         }
         Optional.ofNullable(plan().replaced()).ifPresent(member -> deleteKeys(member.memberId()));
         return outcome.withDetail(observer.observeCluster().failureTolerance().describe())
-                .withDetail("Clients with fixed endpoints, such as kube-apiserver and Patroni, must be updated.");
+                .withDetail(MemberRemoval.CLIENT_ENDPOINTS_REMINDER);
     }
 
     private void deleteKeys(MemberId replacedMember) {
@@ -318,18 +327,10 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     // ---- undoing ----
 
     @Override
-    public OperationResult handleFailure(String cause) throws InterruptedException {
-        ClusterView cluster = observer.observeCluster();
-        if (cluster.members().isEmpty() || cluster.isListStale()) {
-            return replacement.unfinishedResult(cause);
-        }
-
-        Optional<Member> newMember = replacement.findNewMember(cluster);
-        if (!replacement.canRemove(newMember)) {
-            return replacement.unfinishedResult(cause);
-        }
+    public OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
+            throws InterruptedException {
         try {
-            return undo(cause, cluster, newMember);
+            return revertChanges(cause, cluster, learner);
         } catch (RetryLaterException
                 | IOException
                 | UnitException
@@ -339,7 +340,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         }
     }
 
-    private OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
+    private OperationResult revertChanges(String cause, ClusterView cluster, Optional<Member> learner)
             throws RetryLaterException, IOException, UnitException, CoordinationException, OperationStoreException,
                     InterruptedException {
         run.advance(Phase.REMOVE, "undoing the join");

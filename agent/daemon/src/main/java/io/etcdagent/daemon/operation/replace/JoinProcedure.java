@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -183,10 +182,7 @@ public final class JoinProcedure implements ResumableProcedure {
 
     /** Removes the disruption record if it belongs to the join. The agent must be following the cluster to join. */
     void removeRecord(OperationCheckpoint checkpoint) throws CoordinationException {
-        Optional<StoredDisruption> stored = coordination.record().read();
-        if (stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operationId())) {
-            coordination.record().clear(stored.get().token());
-        }
+        coordination.record().clearIfOwnedBy(checkpoint.operationId());
     }
 
     /** Switches back to the cluster that the agent followed before the join, if any. */

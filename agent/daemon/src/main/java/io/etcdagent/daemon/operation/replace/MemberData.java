@@ -15,9 +15,6 @@ import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.time.Instant;
-import java.time.ZoneOffset;
-import java.time.format.DateTimeFormatter;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
@@ -34,9 +31,6 @@ public class MemberData {
 
     /** Two WAL segments of 64 MB each, plus the same amount as working space. */
     static final long MARGIN_BYTES = 256L << 20;
-
-    private static final DateTimeFormatter TIMESTAMP_FORMAT =
-            DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
     private static final String UNKNOWN_DIRECTORY = "cannot determine etcd's data directory";
     private final Optional<DataDirectory> directory;
@@ -102,16 +96,10 @@ public class MemberData {
         return directory.orElseThrow(() -> new IOException(UNKNOWN_DIRECTORY));
     }
 
-    /** Returns the suffix for the data that an operation moves aside: the old member's ID and the operation's start time. */
-    public static String oldDataSuffix(OperationCheckpoint checkpoint) {
-        return "removed-" + checkpoint.memberId() + "-"
-                + TIMESTAMP_FORMAT.format(Instant.parse(checkpoint.startedAt()));
-    }
-
     /** Returns the directories with the data that an operation has moved aside. */
     public List<Path> findMovedAside(OperationCheckpoint checkpoint) {
         return directory
-                .map(data -> data.findMovedAside(oldDataSuffix(checkpoint)))
+                .map(data -> data.findMovedAside(checkpoint.oldDataSuffix()))
                 .orElse(List.of());
     }
 
@@ -133,7 +121,7 @@ public class MemberData {
     void completeInstallation(OperationCheckpoint checkpoint) {
         try {
             if (checkpoint.phase() == Phase.MOVE_ASIDE && directory().hasStagedData()) {
-                directory().installStaged(oldDataSuffix(checkpoint));
+                directory().installStaged(checkpoint.oldDataSuffix());
                 directory().deleteStaging();
             }
         } catch (IOException e) {

@@ -39,13 +39,12 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The irreversible part of a recovery: removes the dead member and adds a new one, which copies its data from the
- * others. Every step is idempotent, so a restarted agent can resume at the phase in the checkpoint.
+ * The irreversible part of a recovery or a join: removes the dead member, if any, and adds a new one, which copies its
+ * data from the other members. Every step is idempotent, so a restarted agent can resume at the phase in the checkpoint.
  *
  * <ul>
  *   <li>From {@link Phase#REMOVE} until the new data is installed, a start barrier makes the unit exit, whoever starts
@@ -54,7 +53,8 @@ import org.slf4j.LoggerFactory;
  *   <li>A member never loses its log: the leader assumes that a member keeps the entries it has acknowledged, and
  *       crashes it otherwise. After an interrupted bootstrap, the learner is removed before its data is deleted.
  *   <li>Once the local WAL belongs to the new member, it is never moved, regardless of who added that member.
- *   <li>A failed attempt ends the operation unless the new member may be a voter. The learner and the disruption record are then removed, so that this host does not block the rest of the cluster.
+ *   <li>A failed attempt ends the operation unless the new member may be a voter. The learner and the disruption
+ *       record are then removed, so that this host does not block the rest of the cluster.
  * </ul>
  */
 final class MemberReplacement {
@@ -88,7 +88,7 @@ final class MemberReplacement {
             "To compare the hashes (add --rev to use one revision for all members)",
             "etcdctl --command-timeout=10m endpoint hashkv --cluster");
 
-    /** Thrown to end the current attempt. The engine resumes the recovery later. */
+    /** Thrown to end the current attempt. The operation is then undone if possible, and otherwise resumed later. */
     static final class RetryLaterException extends Exception {
 
         private static final long serialVersionUID = 1;
@@ -102,16 +102,30 @@ final class MemberReplacement {
         }
     }
 
-    /** The steps in which a join differs from a recovery. */
+    /** The steps that differ between a recovery and a join. */
     interface Extension {
 
-        /** Called once the learner has been added, while no etcd is running on this host. */
-        void beforeBootstrap() throws RetryLaterException, InterruptedException;
+        /** Called before each attempt to add the member. Throws to prevent the addition. */
+        default void beforeAdd(ReplacementContext context) throws RetryLaterException {}
 
-        /** Returns the result of a failed attempt, which may be undone instead of being retried. */
-        OperationResult handleFailure(String cause) throws InterruptedException;
+        /** Returns whether the new member is added as a learner rather than as a voter. */
+        boolean addsLearner(ReplacementContext context);
 
-        /** Returns what the new member has achieved, as a sentence without its final period. */
+        /** Called if etcd refuses to add the member because the given voters are down. Returns the attempt's result. */
+        OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException;
+
+        /** Called once the member has been added, while no etcd is running on this host. */
+        default void beforeBootstrap() throws RetryLaterException, InterruptedException {}
+
+        /**
+         * Cleans up after a failed attempt, and returns its result. Not called if the new member may be a voter.
+         *
+         * @param cluster a view whose member list is confirmed by a quorum
+         * @param learner the new member, if it has been added
+         */
+        OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner) throws InterruptedException;
+
+        /** Returns the start of the result's summary, such as "etcd-1 (1f) has joined cluster 2a". */
         String describeOutcome();
 
         /**
@@ -136,7 +150,7 @@ final class MemberReplacement {
     private final EtcdFailover etcd;
     private final MemberData memberData;
     private final StagingEtcd stagingEtcd;
-    private final Optional<Extension> extension;
+    private final Extension extension;
 
     private volatile boolean awaitingAcknowledgement;
     private volatile boolean acknowledged;
@@ -151,20 +165,8 @@ final class MemberReplacement {
             MemberLifecycle lifecycle,
             EtcdFailover etcd,
             MemberData memberData,
-            StagingEtcd stagingEtcd) {
-        this(run, localEtcd, observer, connections, lifecycle, etcd, memberData, stagingEtcd, Optional.empty());
-    }
-
-    MemberReplacement(
-            OperationRun run,
-            LocalEtcd localEtcd,
-            ClusterObserver observer,
-            EtcdConnections connections,
-            MemberLifecycle lifecycle,
-            EtcdFailover etcd,
-            MemberData memberData,
             StagingEtcd stagingEtcd,
-            Optional<Extension> extension) {
+            Extension extension) {
         this.run = run;
         this.localEtcd = localEtcd;
         this.observer = observer;
@@ -188,7 +190,7 @@ final class MemberReplacement {
         try {
             run.advanceDurably(
                     Phase.REMOVE,
-                    extension.isPresent() && plan.removed().isEmpty()
+                    plan.removed().isEmpty()
                             ? "stopping etcd and blocking its start"
                             : "removing the dead member from the cluster");
             run.takeOverRecord();
@@ -209,10 +211,7 @@ final class MemberReplacement {
                 run.timerRenewal().arm();
                 List<Member> downVoters = replaceData(memberData.directory());
                 if (!downVoters.isEmpty()) {
-                    return extension.isPresent()
-                            ? handleFailure(
-                                    "etcd refuses to add a member while a voter is down: " + labels(downVoters) + ".")
-                            : suspend(downVoters);
+                    return extension.onAddRefused(downVoters);
                 }
             }
             if (isBefore(Phase.VERIFY)) {
@@ -232,49 +231,21 @@ final class MemberReplacement {
         }
     }
 
-    private OperationResult handleFailure(String cause) throws InterruptedException {
-        return extension.isPresent() ? extension.get().handleFailure(cause) : failOrRetry(cause);
-    }
-
-    /** Ends a recovery that has removed the dead member but cannot add a new one. Another recovery can follow. */
-    private OperationResult failOrRetry(String cause) throws InterruptedException {
+    /** Ends a failed attempt. It is undone if that is safe, and otherwise left for the engine to resume. */
+    OperationResult handleFailure(String cause) throws InterruptedException {
         ClusterView cluster = observer.observeCluster();
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             return unfinishedResult(cause);
         }
         Optional<Member> newMember = findNewMember(cluster);
-        if (plan().removed().flatMap(cluster::find).isPresent() || !canRemove(newMember)) {
-            return unfinishedResult(cause);
-        }
-        try {
-            if (newMember.isPresent()) {
-                removeLearner(newMember.get());
-            }
-            run.timerRenewal().disarm();
-            run.removeRecord();
-        } catch (RetryLaterException | CoordinationException e) {
-            return unfinishedResult(cause).withDetail("Cannot clean up: " + e.getMessage());
-        }
-        Notice notice =
-                Notice.of("Recovery failed, and this host has no member.").withDetail(cause);
-        try {
-            DataDirectory data = memberData.directory();
-            stopAndBlockStart(data, "Recovery " + run.id() + " failed, so this host has no member.");
-            data.deleteStaging();
-        } catch (RetryLaterException | IOException e) {
-            // A failing disk is a likely cause of the failure, and must not keep the recovery running.
-            notice = notice.withDetail("Cannot clean up this host: " + e.getMessage());
-        }
-        return run.fail(
-                notice.withDetail(observer.observeCluster().failureTolerance().describe())
-                        .withNext("After fixing the cause", "etcd-agentctl recover"));
+        return canRemove(newMember) ? extension.undo(cause, cluster, newMember) : unfinishedResult(cause);
     }
 
     /**
      * Returns the member that was added for this node. It is also looked up by peer URL, because the response to the addition
      * may have been lost.
      */
-    Optional<Member> findNewMember(ClusterView cluster) {
+    private Optional<Member> findNewMember(ClusterView cluster) {
         return plan().added()
                 .flatMap(cluster::find)
                 .or(() -> localEtcd
@@ -283,7 +254,7 @@ final class MemberReplacement {
     }
 
     /** The quorum may depend on a voter, and a promotion that has timed out may still take effect. */
-    boolean canRemove(Optional<Member> newMember) {
+    private boolean canRemove(Optional<Member> newMember) {
         return newMember.isEmpty()
                 || (newMember.get().learner() && run.checkpoint().phase() != Phase.PROMOTE);
     }
@@ -310,9 +281,7 @@ final class MemberReplacement {
             if (!downVoters.isEmpty()) {
                 return downVoters;
             }
-            if (extension.isPresent()) {
-                extension.get().beforeBootstrap();
-            }
+            extension.beforeBootstrap();
             bootstrap(data, initialCluster);
             advanceDurably(Phase.MOVE_ASIDE, "installing the new data");
             stopAndBlockStart(data, blockReason());
@@ -402,7 +371,7 @@ final class MemberReplacement {
     }
 
     /** The barrier comes first, because a reboot, the rescue timer or an operator can start the unit at any time. */
-    private void stopAndBlockStart(DataDirectory data, String reason) throws RetryLaterException, IOException {
+    void stopAndBlockStart(DataDirectory data, String reason) throws RetryLaterException, IOException {
         data.blockStart(run.id(), reason);
         try {
             localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
@@ -447,17 +416,12 @@ final class MemberReplacement {
             if (existingMember.isPresent()) {
                 addedMember = existingMember.get();
             } else {
-                // A join may reuse the name of a live member that it replaces.
-                Optional<String> conflict = context.findConflict();
-                if (conflict.isPresent() && extension.isEmpty()) {
-                    throw new RetryLaterException(conflict.get());
-                }
+                extension.beforeAdd(context);
                 List<URI> urls = context.configuredMember().peerUrls();
                 if (context.cluster().statuses().findAny().isEmpty()) {
                     throw new EtcdException(EtcdException.Kind.UNREACHABLE, "no member has reported its version");
                 }
-                // The gates of a join require learners.
-                boolean asLearner = extension.isPresent() || context.supportsLearners();
+                boolean asLearner = extension.addsLearner(context);
                 try {
                     addedMember =
                             etcd.call(CALL_TIMEOUT, (member, timeout) -> member.addMember(urls, asLearner, timeout));
@@ -513,35 +477,6 @@ final class MemberReplacement {
             }
         });
         setPlan(plan().withAdded(null));
-    }
-
-    /**
-     * Releases the disruption record until the other voters are healthy or removed, because it would block their
-     * recovery. This is safe: this node has no member, and the gates prevent any stop while a voter is down.
-     */
-    private OperationResult suspend(List<Member> downVoters) throws RetryLaterException {
-        run.timerRenewal().disarm();
-        try {
-            run.removeRecord();
-        } catch (CoordinationException e) {
-            throw new RetryLaterException("Cannot remove the disruption record", e);
-        }
-        return OperationResult.unfinished(describeSuspension(run.id(), downVoters));
-    }
-
-    private static String labels(List<Member> members) {
-        return members.stream().map(Member::label).collect(Collectors.joining(", "));
-    }
-
-    static Notice describeSuspension(String operationId, List<Member> downVoters) {
-        String labels = labels(downVoters);
-        return Notice.of("Recovery " + operationId + " is suspended while another voter is down: " + labels + ".")
-                .withDetail("The dead member was removed, but etcd refuses to add the new one.")
-                .withDetail("The agent resumes the recovery once all other voters are healthy or removed.")
-                .withNext("On the host of " + labels, "etcd-agentctl diagnose")
-                .withNext(
-                        "If that host is permanently lost, run on a healthy host",
-                        "etcd-agentctl remove " + downVoters.get(0).id().hex());
     }
 
     // ---- create the new member's data ----
@@ -604,7 +539,7 @@ final class MemberReplacement {
     }
 
     private void installStagedData(DataDirectory data) throws IOException {
-        data.installStaged(MemberData.oldDataSuffix(run.checkpoint()));
+        data.installStaged(run.checkpoint().oldDataSuffix());
         memberData.findMovedAside(run.checkpoint()).forEach(path -> log.info("The old data is in {}", path));
     }
 
@@ -696,7 +631,7 @@ final class MemberReplacement {
         // The data is not compared, because a learner does not serve HashKV.
         return finish(
                 OperationState.SUCCEEDED,
-                Notice.of(replacedMessage() + " and remains a learner.")
+                Notice.of(extension.describeOutcome() + " and remains a learner.")
                         .withNext(
                                 "To promote it",
                                 "etcdctl member promote " + run.node().member().hex()));
@@ -708,7 +643,7 @@ final class MemberReplacement {
     private OperationResult compareData() throws RetryLaterException, InterruptedException {
         run.advance(Phase.COMPARE, "comparing the data with another member");
         ComparisonResult result = compare();
-        Notice successNotice = Notice.of(replacedMessage() + " and is healthy.");
+        Notice successNotice = Notice.of(extension.describeOutcome() + " and is healthy.");
         if (result instanceof ComparisonResult.Equal equal) {
             return finish(
                     OperationState.SUCCEEDED,
@@ -743,7 +678,7 @@ final class MemberReplacement {
         }
         return finish(
                 OperationState.FAILED,
-                Notice.of(replacedMessage() + ", but its data differs from that of the other members.")
+                Notice.of(extension.describeOutcome() + ", but its data differs from that of the other members.")
                         .withDetail(mismatch)
                         .withDetail("An operator acknowledged the mismatch."));
     }
@@ -778,33 +713,18 @@ final class MemberReplacement {
         oldDataNeeded = true;
     }
 
-    private String replacedMessage() {
-        if (extension.isPresent()) {
-            return extension.get().describeOutcome();
-        }
-        return run.node().label() + " has replaced "
-                + plan().removed().map(id -> "member " + id.hex()).orElse("a previously removed member");
-    }
-
     private OperationResult finish(OperationState state, Notice outcome) throws InterruptedException {
         return finish(state, outcome, false);
     }
 
     private OperationResult finish(OperationState state, Notice outcome, boolean dataMatches)
             throws InterruptedException {
-        OperationResult result = OperationResult.of(state, outcome);
-        if (extension.isPresent()) {
-            result = extension.get().beforeCleanup(result, dataMatches);
-        }
+        OperationResult result = extension.beforeCleanup(OperationResult.of(state, outcome), dataMatches);
         List<Path> oldDataPaths = memberData.findMovedAside(run.checkpoint());
         Notice notice = result.notice()
                 .withDetails(oldDataPaths.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList());
-        if (extension.isEmpty()) {
-            notice =
-                    notice.withDetail("A snapshot was saved before the recovery: " + memberData.snapshotPath(run.id()));
-        }
         if (!oldDataPaths.isEmpty() && !oldDataNeeded) {
             notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths));
         }

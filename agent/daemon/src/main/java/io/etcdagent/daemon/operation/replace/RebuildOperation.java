@@ -113,7 +113,7 @@ final class RebuildOperation extends Operation {
 
     @Override
     protected OperationResult run() throws InterruptedException {
-        boolean resumed = run.checkpoint().isCommittedReplacement();
+        boolean resumed = run.checkpoint().isCommittedMembershipChange();
         try {
             if (!resumed) {
                 prepare();

@@ -99,7 +99,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
     }
 
     @Override
-    Optional<DisruptionRecord.StoredDisruption> readDisruption() {
+    Optional<DisruptionRecord.StoredDisruption> readOwnedRecord(String operationId) {
         // A rebuild writes no record, and has no quorum to read one.
         return Optional.empty();
     }

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
@@ -24,6 +25,8 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
+import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
@@ -37,14 +40,13 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.stream.Collectors;
 
 /**
  * Replaces the dead local member with a new one that copies its data from the others. Until the dead member is removed,
  * neither the cluster nor the disk is changed, and any failure aborts the recovery. {@link MemberReplacement} performs
  * the remaining steps, which cannot be undone and are resumed after an agent restart.
  */
-final class RecoverOperation extends Operation {
+final class RecoverOperation extends Operation implements MemberReplacement.Extension {
 
     /** The maximum time from arming the rescue timer to the point of no return. Stopping etcd may take half of it. */
     private static final Duration COMMIT_TIMEOUT = Duration.ofMinutes(3);
@@ -75,8 +77,9 @@ final class RecoverOperation extends Operation {
             MemberLifecycle lifecycle,
             ReplacementProcedure procedure,
             RecoverGateCheck gateCheck,
-            MemberReplacement replacement,
+            EtcdFailover etcd,
             MemberData memberData,
+            StagingEtcd stagingEtcd,
             OtherClusters otherClusters,
             RebuildDetector rebuildDetector) {
         super(run);
@@ -86,7 +89,8 @@ final class RecoverOperation extends Operation {
         this.procedure = procedure;
         this.gateCheck = gateCheck;
         this.stop = lifecycle.newStop(run, gateCheck);
-        this.replacement = replacement;
+        this.replacement = new MemberReplacement(
+                run, localEtcd, observer, connections, lifecycle, etcd, memberData, stagingEtcd, this);
         this.memberData = memberData;
         this.otherClusters = otherClusters;
         this.rebuildDetector = rebuildDetector;
@@ -99,7 +103,7 @@ final class RecoverOperation extends Operation {
 
     @Override
     protected OperationResult run() throws InterruptedException {
-        if (run.checkpoint().isCommittedReplacement()) {
+        if (run.checkpoint().isCommittedMembershipChange()) {
             return resume();
         }
         Optional<MemberList> previousCluster = Optional.empty();
@@ -265,6 +269,89 @@ final class RecoverOperation extends Operation {
         return new ReplacementContext(configuredMember.get(), cluster).plan();
     }
 
+    // ---- after the point of no return ----
+
+    @Override
+    public void beforeAdd(ReplacementContext context) throws RetryLaterException {
+        Optional<String> conflict = context.findConflict();
+        if (conflict.isPresent()) {
+            throw new RetryLaterException(conflict.get());
+        }
+    }
+
+    @Override
+    public boolean addsLearner(ReplacementContext context) {
+        return context.supportsLearners();
+    }
+
+    /**
+     * Releases the disruption record until the other voters are healthy or removed, because it would block their
+     * recovery. This is safe: this node has no member, and the gates prevent any stop while a voter is down.
+     */
+    @Override
+    public OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException {
+        run.timerRenewal().disarm();
+        try {
+            run.removeRecord();
+        } catch (CoordinationException e) {
+            throw new RetryLaterException("Cannot remove the disruption record", e);
+        }
+        return OperationResult.unfinished(describeSuspension(run.id(), downVoters));
+    }
+
+    static Notice describeSuspension(String operationId, List<Member> downVoters) {
+        String labels = Member.labels(downVoters);
+        return Notice.of("Recovery " + operationId + " is suspended while another voter is down: " + labels + ".")
+                .withDetail("The dead member was removed, but etcd refuses to add the new one.")
+                .withDetail("The agent resumes the recovery once all other voters are healthy or removed.")
+                .withNext("On the host of " + labels, "etcd-agentctl diagnose")
+                .withNext(
+                        "If that host is permanently lost, run on a healthy host",
+                        "etcd-agentctl remove " + downVoters.get(0).id().hex());
+    }
+
+    /** Ends a recovery that has removed the dead member but cannot add a new one. Another recovery can follow. */
+    @Override
+    public OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
+            throws InterruptedException {
+        if (replacement.plan().removed().flatMap(cluster::find).isPresent()) {
+            return replacement.unfinishedResult(cause);
+        }
+        try {
+            if (learner.isPresent()) {
+                replacement.removeLearner(learner.get());
+            }
+            run.timerRenewal().disarm();
+            run.removeRecord();
+        } catch (RetryLaterException | CoordinationException e) {
+            return replacement.unfinishedResult(cause).withDetail("Cannot clean up: " + e.getMessage());
+        }
+        Notice notice =
+                Notice.of("Recovery failed, and this host has no member.").withDetail(cause);
+        try {
+            DataDirectory data = memberData.directory();
+            replacement.stopAndBlockStart(data, "Recovery " + run.id() + " failed, so this host has no member.");
+            data.deleteStaging();
+        } catch (RetryLaterException | IOException e) {
+            // A failing disk is a likely cause of the failure, and must not keep the recovery running.
+            notice = notice.withDetail("Cannot clean up this host: " + e.getMessage());
+        }
+        return run.fail(
+                notice.withDetail(observer.observeCluster().failureTolerance().describe())
+                        .withNext("After fixing the cause", "etcd-agentctl recover"));
+    }
+
+    @Override
+    public String describeOutcome() {
+        return run.node().label() + " has replaced "
+                + replacement.plan().removed().map(id -> "member " + id.hex()).orElse("a previously removed member");
+    }
+
+    @Override
+    public OperationResult beforeCleanup(OperationResult result, boolean dataMatches) {
+        return result.withDetail("A snapshot was saved before the recovery: " + memberData.snapshotPath(run.id()));
+    }
+
     // ---- resuming ----
 
     /** Resumes a recovery that a failure or an agent restart interrupted after its point of no return. */
@@ -275,11 +362,7 @@ final class RecoverOperation extends Operation {
                 .flatMap(ReplacementPlan::added)
                 .ifPresent(run::setMember);
         try {
-            if (run.findRecord().isPresent()) {
-                run.takeOverRecord();
-            } else {
-                stop.restoreRecord();
-            }
+            stop.restoreRecord();
         } catch (CoordinationException | OperationAbortedException e) {
             return unfinishedResult("Cannot restore the disruption record: " + e.getMessage());
         }
@@ -310,7 +393,6 @@ final class RecoverOperation extends Operation {
                     OperationState.FAILED,
                     "Recovery abandoned: " + label + " was started externally and is healthy again.");
             try {
-
                 procedure.cleanUp(run.checkpoint());
                 return Optional.of(result);
             } catch (CoordinationException | OperationStoreException e) {
@@ -377,7 +459,7 @@ final class RecoverOperation extends Operation {
         if (!downVoters.isEmpty()) {
             events.reportProgress("etcd before 3.5.30 and 3.6.11 does not add a member while a voter is down,"
                     + " so the recovery would wait for "
-                    + downVoters.stream().map(Member::label).collect(Collectors.joining(", ")));
+                    + Member.labels(downVoters));
         }
         events.enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data into a staging directory");
         events.enterPhase(Phase.MOVE_ASIDE, "would install the new data and keep the old data");

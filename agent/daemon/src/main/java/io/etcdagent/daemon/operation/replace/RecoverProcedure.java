@@ -101,8 +101,9 @@ public final class RecoverProcedure extends ReplacementProcedure {
                 lifecycle,
                 this,
                 newGateCheck(),
-                new MemberReplacement(run, localEtcd, observer, connections, lifecycle, etcd, memberData, stagingEtcd),
+                etcd,
                 memberData,
+                stagingEtcd,
                 otherClusters,
                 rebuildDetector);
     }
@@ -112,8 +113,8 @@ public final class RecoverProcedure extends ReplacementProcedure {
     }
 
     @Override
-    Optional<DisruptionRecord.StoredDisruption> readDisruption() throws CoordinationException {
-        return coordination.record().read();
+    Optional<DisruptionRecord.StoredDisruption> readOwnedRecord(String operationId) throws CoordinationException {
+        return coordination.record().readIfOwnedBy(operationId);
     }
 
     @Override
@@ -152,20 +153,16 @@ public final class RecoverProcedure extends ReplacementProcedure {
                 .map(configured -> new ReplacementContext(configured, cluster).votersBlockingAdd(plan))
                 .orElse(List.of());
         try {
-            if (downVoters.isEmpty() || ownsDisruption(checkpoint)) {
+            if (downVoters.isEmpty()
+                    || readOwnedRecord(checkpoint.operationId()).isPresent()) {
                 return Optional.empty();
             }
             return Optional.of(new PendingWork.MemberUnhealthy(
-                    MemberReplacement.describeSuspension(checkpoint.operationId(), downVoters)));
+                    RecoverOperation.describeSuspension(checkpoint.operationId(), downVoters)));
         } catch (CoordinationException e) {
             return Optional.of(new PendingWork.MemberUnhealthy(
                     Notice.of("Recovery " + checkpoint.operationId() + " cannot be resumed yet.")
                             .withDetail(e.getMessage())));
         }
-    }
-
-    private boolean ownsDisruption(OperationCheckpoint checkpoint) throws CoordinationException {
-        Optional<DisruptionRecord.StoredDisruption> stored = readDisruption();
-        return stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operationId());
     }
 }

@@ -65,22 +65,22 @@ abstract class ReplacementProcedure implements ResumableProcedure {
                 node.map(LocalNode::host).orElse(""));
     }
 
-    /** Returns the disruption record that {@link #cleanUp} removes if it belongs to the operation. */
-    abstract Optional<DisruptionRecord.StoredDisruption> readDisruption() throws CoordinationException;
+    /** Returns the disruption record of the operation, if it has one. */
+    abstract Optional<DisruptionRecord.StoredDisruption> readOwnedRecord(String operationId)
+            throws CoordinationException;
 
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
-        Optional<DisruptionRecord.StoredDisruption> stored = readDisruption();
+        Optional<DisruptionRecord.StoredDisruption> stored = readOwnedRecord(checkpoint.operationId());
         restoredData.deleteStaged();
         if (PhaseRules.mayHaveArmedTimer(checkpoint.phase())) {
             try {
                 localEtcd.unit().rescueTimer().disarm();
-
             } catch (UnitException e) {
                 log.warn("{}", e.getMessage());
             }
         }
-        if (stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operationId())) {
+        if (stored.isPresent()) {
             coordination.record().clear(stored.get().token());
         }
         coordination.store().write(checkpoint.afterUndo(OperationState.FAILED));

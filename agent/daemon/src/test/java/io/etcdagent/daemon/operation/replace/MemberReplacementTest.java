@@ -5,12 +5,14 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KvHash;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.EngineFixture;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
@@ -128,7 +130,8 @@ final class MemberReplacementTest {
                 new EtcdFailover(
                         () -> List.of(engine.localEtcd().connection()), Duration.ofSeconds(1), System::nanoTime),
                 new MemberData(Optional.empty(), Path.of("/nowhere")),
-                FakeStagingEtcd.UNAVAILABLE);
+                FakeStagingEtcd.UNAVAILABLE,
+                new ComparisonOnlyExtension());
         onSleep = replacement::acknowledge;
         return replacement;
     }
@@ -161,6 +164,35 @@ final class MemberReplacementTest {
         }
         now.addAndGet(hashDuration.toNanos());
         return new KvHash(endpoint.equals(Observations.endpoint(3)) ? m3Hash : 1, 50, revision);
+    }
+
+    /** Fails the test if a step before the comparison is reached. */
+    private static final class ComparisonOnlyExtension implements MemberReplacement.Extension {
+
+        @Override
+        public boolean addsLearner(ReplacementContext context) {
+            throw new AssertionError("The member was added again");
+        }
+
+        @Override
+        public OperationResult onAddRefused(List<Member> downVoters) {
+            throw new AssertionError("The member was added again");
+        }
+
+        @Override
+        public OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner) {
+            throw new AssertionError(cause);
+        }
+
+        @Override
+        public String describeOutcome() {
+            return "m1 was replaced";
+        }
+
+        @Override
+        public OperationResult beforeCleanup(OperationResult result, boolean dataMatches) {
+            return result;
+        }
     }
 
     /**

@@ -105,7 +105,7 @@ class ReplacementProcedureTest {
         }
 
         @Override
-        Optional<StoredDisruption> readDisruption() {
+        Optional<StoredDisruption> readOwnedRecord(String operationId) {
             return Optional.empty();
         }
 
