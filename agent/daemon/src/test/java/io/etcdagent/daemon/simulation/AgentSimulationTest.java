@@ -4,24 +4,18 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.operation.RequestRefusedException;
-import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.rollout.Rollout;
 import io.etcdagent.daemon.simulation.SimulatedEtcd.Phase;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
-import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -47,209 +41,15 @@ class AgentSimulationTest {
     /** The maximum age of the health check on which an agent bases a stop. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
-    /** The {@code WatchdogSec=} setting of etcd-agent.service. */
-    private static final Duration WATCHDOG_TIMEOUT = Duration.ofSeconds(60);
-
     /** Exceeds every timeout of the agents: the rescue timer, verification, and a stalled rollout. */
     private static final Duration CONVERGENCE_TIMEOUT = Duration.ofMinutes(30);
-
-    /** The state of a host, which survives restarts of its agent. */
-    private static final class Host {
-        private final Scheduler scheduler;
-        private final SimulatedEtcd etcd;
-        private final String name;
-        private final SimulatedUnit unit;
-        private final SimulatedRebootHook rebootHook;
-        private final SimulatedDisk disk;
-        private final MemberCache memberCache;
-
-        /** The endpoint that the agent is configured with. */
-        private URI endpoint;
-
-        private SimulatedTime process;
-        private Optional<SimulatedAgent> agent = Optional.empty();
-
-        private int pendingRequests;
-
-        private boolean losesDiskOnReboot;
-
-        /** Whether a stop of this member has ever been requested. */
-        private boolean stopRequested;
-
-        /**
-         * Whether a blocking preflight finding was ever injected. If so, the member may stay down until an operator
-         * fixes the cause.
-         */
-        private boolean hadHarmfulStart;
-
-        private Host(Scheduler scheduler, SimulatedEtcd etcd, String name) {
-            this.scheduler = scheduler;
-            this.etcd = etcd;
-            this.name = name;
-            this.unit = new SimulatedUnit(scheduler, etcd, name);
-            this.rebootHook = new SimulatedRebootHook(scheduler, unit::isStopped, this::reboot);
-            this.disk = new SimulatedDisk(scheduler);
-            this.memberCache = SimulatedAgent.memberCache(scheduler);
-            this.endpoint = etcd.endpoint(name);
-            this.process = scheduler.newProcess(name);
-            startAgent(process, Duration.ZERO);
-        }
-
-        private void startAgent(SimulatedTime agentProcess, Duration delay) {
-            agentProcess.start("main", () -> {
-                scheduler.sleep(delay, "start delay");
-                SimulatedAgent newAgent = new SimulatedAgent(
-                        agentProcess, name, endpoint, etcd, unit, rebootHook, rebootHook::bootId, disk, memberCache);
-                newAgent.start();
-                agent = Optional.of(newAgent);
-            });
-        }
-
-        private void crash(Duration restartDelay) {
-            SimulatedTime oldProcess = process;
-            agent = Optional.empty();
-            pendingRequests = 0;
-            // Replace the process before yielding, so that concurrent crashes cannot leave two agents on a host.
-            SimulatedTime newProcess = scheduler.newProcess(name);
-            process = newProcess;
-            oldProcess.crash();
-            startAgent(newProcess, restartDelay);
-        }
-
-        private void reboot() {
-            Duration downtime = Duration.ofSeconds(5).plus(scheduler.randomLogDuration(Duration.ofMinutes(4)));
-            rebootHook.nextBoot();
-            if (losesDiskOnReboot) {
-                disk.wipe();
-            }
-            unit.reboot(downtime);
-            crash(downtime.plus(scheduler.randomLogDuration(Duration.ofSeconds(20))));
-        }
-
-        private boolean isInFirstBoot() {
-            return rebootHook.bootId().equals("boot 1");
-        }
-
-        private void restartAgent() {
-            agent.ifPresent(SimulatedAgent::close);
-            crash(Duration.ofSeconds(1));
-        }
-
-        /** Freezes the agent. systemd kills it if the freeze exceeds the watchdog timeout. */
-        private void freeze(Duration duration) {
-            SimulatedTime frozenProcess = process;
-            if (duration.compareTo(WATCHDOG_TIMEOUT) > 0) {
-                scheduler.newProcess("systemd").start("watchdog", () -> {
-                    scheduler.sleep(WATCHDOG_TIMEOUT, "watchdog timeout for " + name);
-                    if (process == frozenProcess) {
-                        crash(Duration.ofSeconds(5));
-                    }
-                });
-            }
-            frozenProcess.freeze(duration);
-        }
-
-        private boolean isStoppedForMaintenance() {
-            return stopRequested
-                    && disk.storedCheckpoint()
-                            .filter(checkpoint -> checkpoint.kind() != OperationKind.RESTART)
-                            .isPresent();
-        }
-
-        /** Returns whether etcd will be started even if its agent dies, or is allowed to stay down. */
-        private boolean isStartGuaranteed() {
-            return !unit.isStopped()
-                    || unit.isRescueTimerArmed()
-                    || unit.isBooting()
-                    || isStoppedForMaintenance()
-                    || hadHarmfulStart;
-        }
-
-        // Operator requests. As in the real agent, each runs on its own thread.
-
-        private interface Request {
-            void execute(SimulatedAgent agent) throws RequestRefusedException;
-        }
-
-        private void send(String description, Request request) {
-            agent.ifPresent(target -> {
-                pendingRequests++;
-                target.time().start("request", () -> handle(description, request, target));
-            });
-        }
-
-        private void handle(String description, Request request, SimulatedAgent target) {
-            try {
-                request.execute(target);
-                scheduler.record(description + ": accepted");
-            } catch (RequestRefusedException e) {
-                scheduler.record(description + ": " + e.getMessage());
-            }
-            pendingRequests--;
-        }
-
-        private void submit(OperationKind kind) {
-            submit(kind, Optional.empty());
-        }
-
-        private void submit(OperationKind kind, Optional<String> hook) {
-            Duration gateTimeout = scheduler.randomLogDuration(Duration.ofMinutes(1));
-            int settleSeconds = scheduler.random().nextInt(3);
-            stopRequested |= kind == OperationKind.STOP;
-            OperationRequest request = OperationRequest.of(kind)
-                    .withSettleSeconds((double) settleSeconds)
-                    .withHook(hook.orElse(null));
-            send(
-                    "submit " + kind.wireName(),
-                    target -> target.operations().submit(request, "op", gateTimeout, Optional.empty()));
-        }
-
-        private boolean isIdle() {
-            return pendingRequests == 0
-                    && agent.filter(current -> current.operations().current().isEmpty())
-                            .isPresent();
-        }
-
-        private void cancel() {
-            send("cancel", target -> {
-                Optional<OperationView> operation = target.operations().current();
-                if (operation.isPresent()) {
-                    target.operations().cancel(operation.get().id());
-                }
-            });
-        }
-
-        private void startRollout(List<Host> members, Optional<String> hook) {
-            startRollout(members, hook, scheduler.random().nextInt(3));
-        }
-
-        private void startRollout(List<Host> members, Optional<String> hook, double settleSeconds) {
-            RolloutRequest request = RolloutRequest.defaults()
-                    .withHook(hook.orElse(null))
-                    .withSettleSeconds(settleSeconds)
-                    .withMembers(members.stream().map(host -> host.name).toList())
-                    .withFailureBudget(scheduler.random().nextInt(2));
-            send("start rollout", target -> target.rollouts().submit(request, "op", Optional.empty()));
-        }
-
-        private void changeRollout(int choice) {
-            RolloutState targetState = switch (choice) {
-                case 0 -> RolloutState.PAUSED;
-                case 1 -> RolloutState.ABORTED;
-                default -> RolloutState.RUNNING;
-            };
-            send(
-                    "change rollout state",
-                    target -> target.rollouts().change(Optional.empty(), Optional.empty(), targetState, "op", ""));
-        }
-    }
 
     /** The simulated cluster with its hosts and invariants. */
     private static final class Cluster {
         private final Scheduler scheduler;
         private final Random random;
         private final SimulatedEtcd etcd;
-        private final List<Host> hosts = new ArrayList<>();
+        private final List<SimulatedHost> hosts = new ArrayList<>();
 
         /** Whether agents are randomly frozen just before they stop etcd. */
         private boolean injectFreezes = true;
@@ -267,21 +67,21 @@ class AgentSimulationTest {
             scheduler.addInvariant("no member is left down", this::isEveryStartGuaranteed);
             scheduler.addInvariant(
                     "no agent starts etcd despite a blocking preflight finding",
-                    () -> hosts.stream().noneMatch(host -> host.unit.wasStartedHarmfully()));
+                    () -> hosts.stream().noneMatch(host -> host.unit().wasStartedHarmfully()));
             for (String name : HOSTS) {
-                Host host = new Host(scheduler, etcd, name);
+                SimulatedHost host = new SimulatedHost(scheduler, etcd, name);
                 // Freeze at the most dangerous points, for longer than a health check or a lease is valid.
-                host.unit.beforeTimerCheck(() -> maybeFreeze(host, MAX_CHECK_AGE, Duration.ofSeconds(25)));
-                host.unit.beforeStop(() -> {
+                host.unit().beforeTimerCheck(() -> maybeFreeze(host, MAX_CHECK_AGE, Duration.ofSeconds(25)));
+                host.unit().beforeStop(() -> {
                     checkStop(host);
                     maybeFreeze(host, Duration.ofSeconds(20), Duration.ofSeconds(80));
                 });
                 // A disk write can block for a long time, so there must be none between stop and start.
-                host.disk.beforeWrite(checkpoint -> {
+                host.disk().beforeWrite(checkpoint -> {
                     if (checkpoint.kind() == OperationKind.RESTART
                             && checkpoint.hook() == null
-                            && host.unit.isAwaitingStartRequest()
-                            && !host.hadHarmfulStart) {
+                            && host.unit().isAwaitingStartRequest()
+                            && !host.hadHarmfulStart()) {
                         throw new IllegalStateException("checkpoint written between stop and start");
                     }
                 });
@@ -289,7 +89,7 @@ class AgentSimulationTest {
             }
         }
 
-        private void maybeFreeze(Host host, Duration min, Duration max) {
+        private void maybeFreeze(SimulatedHost host, Duration min, Duration max) {
             if (injectFreezes && random.nextInt(5) == 0) {
                 host.freeze(scheduler.randomDuration(min, max));
             }
@@ -297,14 +97,14 @@ class AgentSimulationTest {
 
         private boolean isAtMostOneStopped() {
             int stoppedCount = 0;
-            for (Host host : hosts) {
-                stoppedCount += host.unit.isDownAfterStop() ? 1 : 0;
+            for (SimulatedHost host : hosts) {
+                stoppedCount += host.unit().isDownAfterStop() ? 1 : 0;
             }
             return stoppedCount <= 1;
         }
 
         private boolean isEveryStartGuaranteed() {
-            for (Host host : hosts) {
+            for (SimulatedHost host : hosts) {
                 if (!host.isStartGuaranteed()) {
                     return false;
                 }
@@ -317,23 +117,24 @@ class AgentSimulationTest {
          * linearizable read recently, after the agent created its disruption record and after its last checkpoint. What
          * happens after those reads is beyond the agent's control.
          */
-        private void checkStop(Host host) {
+        private void checkStop(SimulatedHost host) {
             Optional<KeyValue> record = findRecord(host);
             if (record.isEmpty()) {
-                stopViolation = host.name + " was stopped without a disruption record";
+                stopViolation = host.name() + " was stopped without a disruption record";
                 return;
             }
-            if (!host.disk.isInStopPhase()) {
-                stopViolation = host.name + " was stopped without a checkpoint of the stop phase";
+            if (!host.disk().isInStopPhase()) {
+                stopViolation = host.name() + " was stopped without a checkpoint of the stop phase";
             }
-            long earliestValidRead = Math.max(host.disk.lastWriteNanos(), scheduler.nanos() - MAX_CHECK_AGE.toNanos());
-            for (Host peer : hosts) {
-                boolean servedRead = etcd.lastRead(host.name, peer.name)
+            long earliestValidRead =
+                    Math.max(host.disk().lastWriteNanos(), scheduler.nanos() - MAX_CHECK_AGE.toNanos());
+            for (SimulatedHost peer : hosts) {
+                boolean servedRead = etcd.lastRead(host.name(), peer.name())
                         .filter(read -> read.revision() >= record.get().createRevision())
                         .filter(read -> read.receivedAtNanos() >= earliestValidRead)
                         .isPresent();
                 if (peer != host && !servedRead) {
-                    stopViolation = host.name + " was stopped without a recent read from " + peer.name;
+                    stopViolation = host.name() + " was stopped without a recent read from " + peer.name();
                 }
             }
             if (stopViolation != null) {
@@ -341,32 +142,32 @@ class AgentSimulationTest {
             }
         }
 
-        private Optional<KeyValue> findRecord(Host host) {
+        private Optional<KeyValue> findRecord(SimulatedHost host) {
             return etcd.committedKeys(SimulatedAgent.KEYS.disruption()).stream()
                     .filter(key -> isWrittenBy(host, key))
                     .findFirst();
         }
 
-        private boolean hasRecord(Host host) {
+        private boolean hasRecord(SimulatedHost host) {
             return findRecord(host).isPresent();
         }
 
-        private boolean isQueued(Host host) {
+        private boolean isQueued(SimulatedHost host) {
             return etcd.committedKeys(SimulatedAgent.KEYS.restartLockQueue()).stream()
                     .anyMatch(key -> isWrittenBy(host, key));
         }
 
         /** Returns whether an operation on the host wrote the given disruption record or lock key. */
-        private static boolean isWrittenBy(Host host, KeyValue key) {
-            return key.value().contains("\"host\":\"" + host.name + "\"");
+        private static boolean isWrittenBy(SimulatedHost host, KeyValue key) {
+            return key.value().contains("\"host\":\"" + host.name() + "\"");
         }
 
-        private Host randomHost() {
+        private SimulatedHost randomHost() {
             return hosts.get(random.nextInt(hosts.size()));
         }
 
-        private List<Host> randomHosts() {
-            Host requiredHost = randomHost();
+        private List<SimulatedHost> randomHosts() {
+            SimulatedHost requiredHost = randomHost();
             return hosts.stream()
                     .filter(host -> host == requiredHost || random.nextInt(3) == 0)
                     .toList();
@@ -407,23 +208,23 @@ class AgentSimulationTest {
         }
 
         private void injectRandomFault() {
-            Host host = randomHost();
+            SimulatedHost host = randomHost();
             switch (random.nextInt(16)) {
                 case 0, 1, 2 -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(8)));
                 case 3, 4 -> host.freeze(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(80)));
-                case 5 -> etcd.partition(host.name, randomHost().name);
-                case 6 -> etcd.isolate(host.name);
+                case 5 -> etcd.partition(host.name(), randomHost().name());
+                case 6 -> etcd.isolate(host.name());
                 case 7 -> etcd.healPartitions();
-                case 8, 9 -> host.unit.kill(scheduler.randomLogDuration(Duration.ofMinutes(1)));
+                case 8, 9 -> host.unit().kill(scheduler.randomLogDuration(Duration.ofMinutes(1)));
                 case 10 -> etcd.changeLeader();
                 case 11 ->
                     etcd.leases().stream().skip(random.nextInt(4)).findFirst().ifPresent(etcd::expire);
                 case 12 -> etcd.setLossRate(random.nextInt(3) * 0.1);
-                case 13 -> host.disk.failNextWrites(1 + random.nextInt(4));
+                case 13 -> host.disk().failNextWrites(1 + random.nextInt(4));
                 case 14 -> host.reboot();
                 default -> {
                     if (random.nextBoolean()) {
-                        host.unit.failNextCalls(1 + random.nextInt(3));
+                        host.unit().failNextCalls(1 + random.nextInt(3));
                     } else {
                         host.restartAgent();
                     }
@@ -437,8 +238,8 @@ class AgentSimulationTest {
             etcd.setLossRate(0);
             etcd.healPartitions();
             hosts.forEach(host -> {
-                host.unit.failNextCalls(0);
-                host.disk.failNextWrites(0);
+                host.unit().failNextCalls(0);
+                host.disk().failNextWrites(0);
             });
         }
 
@@ -449,26 +250,26 @@ class AgentSimulationTest {
         private void startStoppedMembers() {
             hosts.stream()
                     .filter(host -> host.isStoppedForMaintenance()
-                            || (host.stopRequested
-                                    && host.disk.storedCheckpoint().isEmpty()))
-                    .filter(host -> host.unit.isStopped() || hasRecord(host))
+                            || (host.wasStopRequested()
+                                    && host.disk().storedCheckpoint().isEmpty()))
+                    .filter(host -> host.unit().isStopped() || hasRecord(host))
                     .forEach(host -> host.submit(OperationKind.START));
         }
 
         /** Describes everything that keeps the cluster from being healthy and idle. */
         private List<String> outstandingWork() {
             List<String> items = new ArrayList<>();
-            for (Host host : hosts) {
-                if (host.agent.isEmpty() || host.process.frozenUntil() > scheduler.nanos()) {
-                    items.add("the agent on " + host.name + " is not running");
+            for (SimulatedHost host : hosts) {
+                if (!host.isAgentResponsive()) {
+                    items.add("the agent on " + host.name() + " is not running");
                 } else if (!host.isIdle()) {
-                    items.add("the agent on " + host.name + " is busy");
+                    items.add("the agent on " + host.name() + " is busy");
                 }
-                if (etcd.node(host.name).phase() != Phase.READY) {
-                    items.add(host.name + " is " + etcd.node(host.name).phase());
+                if (etcd.node(host.name()).phase() != Phase.READY) {
+                    items.add(host.name() + " is " + etcd.node(host.name()).phase());
                 }
-                if (host.unit.isRescueTimerArmed()) {
-                    items.add("the rescue timer of " + host.name + " is armed");
+                if (host.unit().isRescueTimerArmed()) {
+                    items.add("the rescue timer of " + host.name() + " is armed");
                 }
             }
             etcd.committedKeys(SimulatedAgent.KEYS.disruption()).forEach(key -> items.add("record " + key.value()));
@@ -509,25 +310,25 @@ class AgentSimulationTest {
             scheduler.waitUntil(
                     () -> hosts.stream().anyMatch(this::hasRecord), Duration.ofMinutes(1), "await first record");
             scheduler.sleepSteps(random.nextInt(80));
-            hosts.stream().filter(this::hasRecord).forEach(Host::cancel);
-            while (!hosts.stream().allMatch(Host::isIdle)) {
+            hosts.stream().filter(this::hasRecord).forEach(SimulatedHost::cancel);
+            while (!hosts.stream().allMatch(SimulatedHost::isIdle)) {
                 scheduler.sleep(Duration.ofSeconds(1), "await restarts");
             }
         }
 
-        private boolean canReboot(Host host) {
+        private boolean canReboot(SimulatedHost host) {
             return findRecord(host)
                     .filter(key -> key.value().contains("\"phase\":\"hook\""))
                     .isPresent();
         }
 
-        private void rebootOrRequestLock(Host host) {
+        private void rebootOrRequestLock(SimulatedHost host) {
             if (!canReboot(host)) {
                 host.submit(OperationKind.REBOOT_LOCK);
                 return;
             }
             for (String name : HOSTS) {
-                assertEquals(Phase.READY, etcd.node(name).phase(), name + " when " + host.name + " is rebooted");
+                assertEquals(Phase.READY, etcd.node(name).phase(), name + " when " + host.name() + " is rebooted");
             }
             host.reboot();
         }
@@ -539,12 +340,12 @@ class AgentSimulationTest {
         }
 
         /** Returns the host whose agent has just started its rollout step. */
-        private Optional<Host> findHostStartingStep() {
+        private Optional<SimulatedHost> findHostStartingStep() {
             return etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).stream()
                     .filter(key -> key.value().contains("\"Starting.\""))
                     .flatMap(key -> parseRollout(key).members().stream())
                     .filter(member -> member.state() == RolloutMemberState.RUNNING)
-                    .flatMap(member -> hosts.stream().filter(host -> host.name.equals(member.name())))
+                    .flatMap(member -> hosts.stream().filter(host -> host.name().equals(member.name())))
                     .findFirst();
         }
 
@@ -592,8 +393,8 @@ class AgentSimulationTest {
         Cluster cluster = new Cluster(scheduler);
         cluster.injectFreezes = false;
         scheduler.sleep(Duration.ofSeconds(2), "await agent startup");
-        Host host = cluster.randomHost();
-        SimulatedUnit unit = host.unit;
+        SimulatedHost host = cluster.randomHost();
+        SimulatedUnit unit = host.unit();
         int fault = cluster.random.nextInt(4);
         if (fault == 0) {
             unit.delayStops(Duration.ofSeconds(20));
@@ -608,7 +409,7 @@ class AgentSimulationTest {
             // As above, but the checkpoint is lost, so the restarted agent relies on the disruption record.
             case 2 -> {
                 unit.denyStarts();
-                host.disk.wipe();
+                host.disk().wipe();
                 host.crash(Duration.ofSeconds(1));
             }
             // The alarm is never cleared, so the restart must complete in spite of it.
@@ -616,7 +417,7 @@ class AgentSimulationTest {
         }
         await(
                 scheduler,
-                () -> cluster.etcd.node(host.name).phase() == Phase.READY
+                () -> cluster.etcd.node(host.name()).phase() == Phase.READY
                         && (fault == 1 || fault == 2 || !cluster.hasRecord(host)),
                 "healthy");
         scheduler.sleep(Duration.ofSeconds(30), "check that the member stays up");
@@ -631,24 +432,20 @@ class AgentSimulationTest {
         Cluster cluster = new Cluster(scheduler);
         cluster.injectFreezes = false;
         scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
-        Host host = cluster.randomHost();
+        SimulatedHost host = cluster.randomHost();
         boolean beforeRestart = cluster.random.nextInt(4) == 0;
-        Runnable makeStartHarmful = () -> {
-            host.hadHarmfulStart = true;
-            host.unit.setPreflight(PreflightFinding.Kind.FORCE_NEW_CLUSTER);
-        };
         if (beforeRestart) {
-            makeStartHarmful.run();
+            host.setForceNewCluster();
         }
         host.submit(OperationKind.RESTART);
         if (!beforeRestart) {
-            await(scheduler, host.unit::isStopping, "stopping");
-            makeStartHarmful.run();
-            await(scheduler, host.unit::isStopped, "stopped");
+            await(scheduler, host.unit()::isStopping, "stopping");
+            host.setForceNewCluster();
+            await(scheduler, host.unit()::isStopped, "stopped");
         }
         for (int crashes = cluster.random.nextInt(3); crashes > 0; crashes--) {
             scheduler.sleepSteps(cluster.random.nextInt(20));
-            host.disk.failNextWrites(cluster.random.nextInt(2));
+            host.disk().failNextWrites(cluster.random.nextInt(2));
             host.crash(scheduler.randomLogDuration(Duration.ofMinutes(6)));
         }
         cluster.hosts.stream()
@@ -656,12 +453,12 @@ class AgentSimulationTest {
                 .forEach(peer -> peer.submit(OperationKind.RESTART));
         scheduler.sleep(Duration.ofMinutes(8), "outlast the rescue timer");
 
-        assertEquals(!beforeRestart, host.unit.isStopped(), "member is stopped");
+        assertEquals(!beforeRestart, host.unit().isStopped(), "member is stopped");
         assertEquals(!beforeRestart, cluster.hasRecord(host), "disruption record exists");
-        assertFalse(host.unit.isRescueTimerArmed());
+        assertFalse(host.unit().isRescueTimerArmed());
 
-        host.unit.setPreflight();
-        host.disk.failNextWrites(0);
+        host.repairSettings();
+        host.disk().failNextWrites(0);
         host.submit(OperationKind.START);
         cluster.awaitConvergence(() -> {});
     }
@@ -695,13 +492,13 @@ class AgentSimulationTest {
                 scheduler.waitUntil(
                         () -> cluster.findHostStartingStep().isPresent(), Duration.ofSeconds(20), "await first step");
             }
-            Host first = cluster.findHostStartingStep().orElseThrow();
-            first.unit.failNextCalls(Integer.MAX_VALUE);
+            SimulatedHost first = cluster.findHostStartingStep().orElseThrow();
+            first.unit().failNextCalls(Integer.MAX_VALUE);
             first.crash(Duration.ofSeconds(1));
             long deadline = scheduler.deadlineAfter(Duration.ofMinutes(20));
             while (cluster.isRolloutRunning()) {
                 if (scheduler.nanos() > deadline) {
-                    throw new IllegalStateException("the rollout is stuck on " + first.name + " and was not paused");
+                    throw new IllegalStateException("the rollout is stuck on " + first.name() + " and was not paused");
                 }
                 scheduler.sleep(Duration.ofSeconds(10), "await pause");
             }
@@ -714,7 +511,7 @@ class AgentSimulationTest {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.injectFreezes = false;
-            Host host = cluster.randomHost();
+            SimulatedHost host = cluster.randomHost();
             while (!cluster.isRolloutRunning()) {
                 scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
                 host.startRollout(List.of(host), Optional.empty(), 360);
@@ -756,7 +553,11 @@ class AgentSimulationTest {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.injectFreezes = false;
-            cluster.hosts.forEach(host -> host.losesDiskOnReboot = loseDisks);
+            cluster.hosts.forEach(host -> {
+                if (loseDisks) {
+                    host.loseCheckpointOnReboot();
+                }
+            });
             while (!cluster.isRolloutRunning()) {
                 scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
                 cluster.hosts.get(0).startRollout(cluster.hosts, Optional.of(OperationRequest.REBOOT));
@@ -764,7 +565,7 @@ class AgentSimulationTest {
             }
             cluster.awaitConvergence(() -> {});
             List<String> boots =
-                    cluster.hosts.stream().map(host -> host.rebootHook.bootId()).toList();
+                    cluster.hosts.stream().map(host -> host.bootId()).toList();
             assertTrue(expectation.test(boots), boots.toString());
         });
     }
@@ -775,8 +576,8 @@ class AgentSimulationTest {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.injectFreezes = false;
-            while (cluster.hosts.stream().anyMatch(Host::isInFirstBoot)) {
-                cluster.hosts.stream().filter(Host::isInFirstBoot).forEach(cluster::rebootOrRequestLock);
+            while (cluster.hosts.stream().anyMatch(SimulatedHost::isInFirstBoot)) {
+                cluster.hosts.stream().filter(SimulatedHost::isInFirstBoot).forEach(cluster::rebootOrRequestLock);
                 scheduler.sleep(Duration.ofSeconds(5), "await next reboot");
             }
             cluster.awaitConvergence(() -> {});
@@ -789,9 +590,9 @@ class AgentSimulationTest {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.injectFreezes = false;
-            Host lockHolder = cluster.hosts.get(0);
-            Host misconfigured = cluster.hosts.get(1);
-            misconfigured.endpoint = lockHolder.endpoint;
+            SimulatedHost lockHolder = cluster.hosts.get(0);
+            SimulatedHost misconfigured = cluster.hosts.get(1);
+            misconfigured.useEndpointOf(lockHolder);
             misconfigured.crash(Duration.ofSeconds(1));
             scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
             lockHolder.submit(OperationKind.REBOOT_LOCK);
