@@ -19,7 +19,6 @@ import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClientTls;
-import io.etcdagent.daemon.etcd.EtcdHttp;
 import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
@@ -39,7 +38,7 @@ import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 
 /**
- * The services that inspect a real host and its disks, which the simulation leaves out: rollback and split-brain
+ * The services that inspect the host and its disks: rollback and split-brain
  * detection, node checks, diagnosis and backups. {@link AgentCore} starts and closes them.
  */
 final class HostServices implements AgentCore.Extension {
@@ -96,7 +95,7 @@ final class HostServices implements AgentCore.Extension {
                 time);
         connectivity = new ConnectivityMonitor(
                 host.connections(),
-                new EtcdHttp(tls, nanoClock),
+                platform.network().newHttpClient(tls, nanoClock),
                 () -> cluster.sharedState().disruption().state(),
                 host.probeExecutor(),
                 time);
@@ -108,7 +107,7 @@ final class HostServices implements AgentCore.Extension {
                         config.tlsListener()
                                 .map(TlsListener.Settings::certificates)
                                 .orElse(List.of())),
-                new EtcdHttp(tls, nanoClock),
+                platform.network().newHttpClient(tls, nanoClock),
                 cluster::latestView,
                 () -> health.latest().unit().map(UnitState::mainPid).orElse(0L),
                 config.thresholds(),
@@ -169,9 +168,14 @@ final class HostServices implements AgentCore.Extension {
         return new AgentCore.DataAccess(
                 diagnostics::diagnose,
                 new MemberData(dataDirectory(), state.directory()),
-                new StagingEtcd(() -> platform.readNextStart(config.unit()), config.member()),
-                new PeerCheck(config.member(), host.time()),
-                new RestoredData(config.member(), config.backups().directory(), platform.etcdSearchPath()),
+                new StagingEtcd(
+                        () -> platform.readNextStart(config.unit()), config.member(), platform.processLauncher()),
+                new PeerCheck(config.member(), platform.network(), host.time()),
+                new RestoredData(
+                        config.member(),
+                        config.backups().directory(),
+                        platform.etcdSearchPath(),
+                        platform.processLauncher()),
                 otherClusters,
                 rollbacks::highWater,
                 new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes));

@@ -18,7 +18,7 @@ public record LocalState(
         EndedRollouts endedRollouts) {
 
     /** Loads the state that a previous agent process saved in {@code directory}. */
-    static LocalState load(Path directory, OperationStore operationStore, Time time) {
+    public static LocalState load(Path directory, OperationStore operationStore, Time time) {
         return new LocalState(
                 directory,
                 operationStore,

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.discovery.NextStart;
+import io.etcdagent.daemon.etcd.Network;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.preflight.HostPreflight;
@@ -19,6 +20,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.HookType;
 import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.SystemdHooks;
 import io.etcdagent.daemon.unit.SystemdUnit;
 import io.etcdagent.daemon.unit.UnitException;
@@ -34,7 +36,7 @@ import java.util.stream.Stream;
  * Creates the components that access the host. Tests override the methods to run without systemd and to shorten
  * timeouts.
  */
-class Platform {
+public class Platform {
 
     private static final UnitName RESCUE_TIMER = new UnitName("etcd-agent-rescue.timer");
     private static final Duration SYSTEMCTL_TIMEOUT = Duration.ofSeconds(10);
@@ -45,12 +47,12 @@ class Platform {
     }
 
     /** Reads the configuration of the local member from its unit. */
-    EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
+    protected EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
         return discovery().discover(unit);
     }
 
     /** Reads the command and settings of the unit's next start. */
-    NextStart readNextStart(UnitName unit) throws UnitException {
+    protected NextStart readNextStart(UnitName unit) throws UnitException {
         return discovery().readNextStart(unit);
     }
 
@@ -63,12 +65,13 @@ class Platform {
      *
      * @param sandboxedPaths the directories that the sandbox may hide from this process
      */
-    Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
+    protected Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
         return new HostPreflight(
                 () -> readNextStart(config.unit()),
                 config.stateDirectory(),
                 config.tls().map(TlsFiles::ca),
                 sandboxedPaths,
+                processLauncher(),
                 time());
     }
 
@@ -95,7 +98,7 @@ class Platform {
     }
 
     /** Returns the directories that are searched for etcd's binaries. */
-    List<Path> etcdSearchPath() {
+    protected List<Path> etcdSearchPath() {
         return Stream.of(System.getenv().getOrDefault("PATH", "/usr/bin").split(":", -1))
                 .map(Path::of)
                 .toList();
@@ -116,7 +119,15 @@ class Platform {
         return Watchdog.STALL_TIMEOUT;
     }
 
-    Time time() {
+    protected ProcessLauncher processLauncher() {
+        return new ProcessLauncher();
+    }
+
+    protected Network network() {
+        return new Network();
+    }
+
+    protected Time time() {
         return new SystemTime();
     }
 

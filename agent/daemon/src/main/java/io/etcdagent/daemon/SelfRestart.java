@@ -59,6 +59,11 @@ final class SelfRestart {
         } else {
             checkConnectionSettings();
         }
+        return pendingReason();
+    }
+
+    /** Returns the reason if a restart has been requested. */
+    Optional<String> pendingReason() {
         return Optional.ofNullable(reason);
     }
 

@@ -61,17 +61,17 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
+    protected EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
         return ChildProcessDiscovery.discover(binary, environmentFile, stateDirectory);
     }
 
     @Override
-    NextStart readNextStart(UnitName unit) throws UnitException {
+    protected NextStart readNextStart(UnitName unit) throws UnitException {
         return ChildProcessDiscovery.nextStart(binary, environmentFile, stateDirectory);
     }
 
     @Override
-    Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
+    protected Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
         return super.createPreflight(config, List.of());
     }
 
@@ -140,7 +140,7 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    List<Path> etcdSearchPath() {
+    protected List<Path> etcdSearchPath() {
         List<Path> directories = new ArrayList<>();
         try {
             directories.add(binary.toRealPath().resolveSibling("."));

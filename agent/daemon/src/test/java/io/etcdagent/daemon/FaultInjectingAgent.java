@@ -79,7 +79,7 @@ public final class FaultInjectingAgent {
         }
 
         @Override
-        Time time() {
+        protected Time time() {
             return new FakeTime(() -> System.nanoTime() + points.clockOffset().toNanos());
         }
 

@@ -33,7 +33,7 @@ class MainTest {
         }
 
         @Override
-        EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
+        protected EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
             return EtcdDiscovery.DiscoveryResult.unknown(
                     List.of(ConfigProblem.blocking("etcd not found", "Install it")));
         }

@@ -15,6 +15,8 @@ import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
 import io.etcdagent.daemon.rollout.Rollouts;
+import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
@@ -28,9 +30,7 @@ import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -68,6 +68,7 @@ public final class HealthApi implements AgentApi.Health {
     private final Supplier<Optional<LocalNode>> node;
     private final Supplier<DiagnosisReport> diagnostics;
     private final Supplier<List<String>> nodeWarnings;
+    private final Time time;
 
     /**
      * Creates an instance.
@@ -88,7 +89,8 @@ public final class HealthApi implements AgentApi.Health {
             GateCheck gateCheck,
             Supplier<Optional<LocalNode>> node,
             Supplier<DiagnosisReport> diagnostics,
-            Supplier<List<String>> nodeWarnings) {
+            Supplier<List<String>> nodeWarnings,
+            Time time) {
         this.monitor = monitor;
         this.nodeMonitor = nodeMonitor;
         this.preflight = preflight;
@@ -102,6 +104,7 @@ public final class HealthApi implements AgentApi.Health {
         this.node = node;
         this.diagnostics = diagnostics;
         this.nodeWarnings = nodeWarnings;
+        this.time = time;
     }
 
     @Override
@@ -132,10 +135,15 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public HealthReport freshHealth() {
-        CompletableFuture<Void> preflightDone =
-                preflight.refresh().completeOnTimeout(null, PREFLIGHT_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        Deadline preflightDeadline = time.after(PREFLIGHT_TIMEOUT);
+        Time.Signal preflightDone = time.signal();
+        preflight.refresh(preflightDone);
         refresh();
-        preflightDone.join();
+        try {
+            preflightDone.await(preflightDeadline.remaining());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
         return health();
     }
 

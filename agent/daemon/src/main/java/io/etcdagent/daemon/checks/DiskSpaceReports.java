@@ -15,7 +15,8 @@ import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.datadir.MemberFiles;
-import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
@@ -80,10 +81,14 @@ public final class DiskSpaceReports implements AutoCloseable {
 
     /** Returns the usable space on the database file's file system, or empty if the file does not exist. */
     public static OptionalLong measure(Optional<Path> dataDirectory) {
-        Optional<File> databaseFile = dataDirectory
-                .map(directory -> MemberFiles.databaseFile(directory).toFile())
-                .filter(File::exists);
-        return databaseFile.isPresent() ? OptionalLong.of(databaseFile.get().getUsableSpace()) : OptionalLong.empty();
+        try {
+            return dataDirectory.isPresent()
+                    ? OptionalLong.of(Files.getFileStore(MemberFiles.databaseFile(dataDirectory.get()))
+                            .getUsableSpace())
+                    : OptionalLong.empty();
+        } catch (IOException e) {
+            return OptionalLong.empty();
+        }
     }
 
     public void start() {

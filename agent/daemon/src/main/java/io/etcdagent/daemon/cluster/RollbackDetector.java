@@ -279,7 +279,9 @@ public final class RollbackDetector implements AutoCloseable {
     private final DedupLogger syncLog = new DedupLogger(log);
     private @Nullable Loop loop;
 
-    // Guarded by this. Invariant: localMark includes nothing from invocations after invocationId, and the startup of
+    private final Time.Mutex mutex;
+
+    // Guarded by mutex. Invariant: localMark includes nothing from invocations after invocationId, and the startup of
     // invocationId was compared with the value that localMark had at that time.
     private String clusterId = "";
     private @Nullable MemberId localId;
@@ -329,6 +331,7 @@ public final class RollbackDetector implements AutoCloseable {
         this.keyPrefix = keyPrefix;
         this.host = host;
         this.time = time;
+        this.mutex = time.mutex();
         this.nextPublish = time.after(Duration.ZERO);
         this.state = file.read(this::restore).orElse(PersistedState.EMPTY);
         this.savedState = state;
@@ -375,7 +378,11 @@ public final class RollbackDetector implements AutoCloseable {
      * Applies an acceptance by clearing the marks and findings that it covers, unless it or a later one was already
      * applied. Thread-safe.
      */
-    public synchronized void apply(Acceptance newAcceptance) {
+    public void apply(Acceptance newAcceptance) {
+        mutex.run(() -> applyLocked(newAcceptance));
+    }
+
+    private void applyLocked(Acceptance newAcceptance) {
         if (!newAcceptance.clusterId().equals(clusterId) || newAcceptance.generation() <= acceptedGeneration()) {
             return;
         }
@@ -449,12 +456,12 @@ public final class RollbackDetector implements AutoCloseable {
         if (list == null || current.lostWrites() != null || view.servingVoters().isEmpty() || !behind) {
             return view;
         }
-        synchronized (this) {
+        mutex.run(() -> {
             if (list.clusterId().hex().equals(clusterId)) {
                 checkForLostWrites(new HealthObservation(view, Optional.empty(), Optional.empty(), time.now()), list);
                 save();
             }
-        }
+        });
         return view.toBuilder().dataLoss(losses()).build();
     }
 
@@ -483,14 +490,14 @@ public final class RollbackDetector implements AutoCloseable {
         if (!raftStart.toMark("").isMissingEntriesOf(current.localMark())) {
             return view;
         }
-        synchronized (this) {
+        mutex.run(() -> {
             if (clusterId.equals(viewClusterId)
                     && raftStart.memberId().equals(localId)
                     && !currentInvocation.equals(invocationId)) {
                 checkForRollback(raftStart, localMark);
                 save();
             }
-        }
+        });
         return view.toBuilder().dataLoss(losses()).build();
     }
 
@@ -555,7 +562,11 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** Evaluates an observation and synchronizes the findings with the other agents. */
-    synchronized void evaluate(HealthObservation observation, EtcdFailover etcd) {
+    void evaluate(HealthObservation observation, EtcdFailover etcd) {
+        mutex.run(() -> evaluateLocked(observation, etcd));
+    }
+
+    private void evaluateLocked(HealthObservation observation, EtcdFailover etcd) {
         MemberList list = observation.cluster().members().orElse(null);
         boolean beforeAcceptance =
                 acceptedAtNanos != null && observation.cluster().observedAtNanos() - acceptedAtNanos < 0;

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.discovery;
 
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
+import java.nio.file.FileSystem;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 
 /**
  * The command and settings of etcd's next start, according to the current unit and the files that it refers to.
@@ -31,18 +31,17 @@ public record NextStart(
         List<ConfigProblem> unreadableFiles) {
 
     /** systemd's search path for a program without a directory (systemd.service(5)). */
-    private static final List<Path> SEARCH_PATH = Stream.of(
-                    "/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
-            .map(Path::of)
-            .toList();
+    private static final List<String> SEARCH_PATH =
+            List.of("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin");
 
     /** Returns the file that the command executes, which may not exist. */
     public Path program() {
+        FileSystem fileSystem = settings.workingDirectory().getFileSystem();
         return SEARCH_PATH.stream()
-                .map(directory -> directory.resolve(command.program()))
+                .map(directory -> fileSystem.getPath(directory).resolve(command.program()))
                 .filter(Files::exists)
                 .findFirst()
-                .orElse(Path.of(command.program()));
+                .orElse(fileSystem.getPath(command.program()));
     }
 
     /** Returns whether {@link #settings} is known to contain every setting that etcd will receive. */

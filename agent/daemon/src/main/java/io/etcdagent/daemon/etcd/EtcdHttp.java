@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
  * <p>It uses HTTP/1.0, so Go's server sends an unchunked body and closes the connection. It does not use ALPN: etcd
  * offers only HTTP/2 there, and falls back to HTTP/1 for clients without ALPN.
  */
-public final class EtcdHttp {
+public class EtcdHttp {
 
     private static final Logger log = LoggerFactory.getLogger(EtcdHttp.class);
 

@@ -39,7 +39,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Not thread-safe.
  */
-public final class PeerListener implements AutoCloseable {
+public final class PeerListener implements Network.PeerPort {
 
     private static final Logger log = LoggerFactory.getLogger(PeerListener.class);
 
@@ -58,12 +58,7 @@ public final class PeerListener implements AutoCloseable {
 
     private PeerListener() {}
 
-    /**
-     * Binds the addresses of the given listen URLs.
-     *
-     * @param identity required if a URL uses TLS
-     */
-    public static PeerListener open(List<URI> listenUrls, Optional<Identity> identity) throws IOException {
+    static PeerListener open(List<URI> listenUrls, Optional<Identity> identity) throws IOException {
         PeerListener listener = new PeerListener();
         try {
             if (identity.isPresent()) {
@@ -79,16 +74,7 @@ public final class PeerListener implements AutoCloseable {
         }
     }
 
-    /**
-     * Verifies that a listen URL can be bound.
-     *
-     * @param checkPort false to check only the address, because the running etcd may hold the port
-     */
-    public static void checkBind(URI listenUrl, boolean checkPort) throws IOException {
-        bind(listenUrl, checkPort ? UrlHost.port(listenUrl) : 0).close();
-    }
-
-    private static ServerSocket bind(URI url, int port) throws IOException {
+    static ServerSocket bind(URI url, int port) throws IOException {
         ServerSocket socket = new ServerSocket();
         try {
             socket.setReuseAddress(true);
@@ -115,7 +101,7 @@ public final class PeerListener implements AutoCloseable {
         }
     }
 
-    /** Handles at most one connection per address, and returns the members that have sent a request so far. */
+    @Override
     public Set<MemberId> poll() {
         sockets.forEach((serverSocket, url) -> {
             try (Socket socket = serverSocket.accept()) {
@@ -129,7 +115,7 @@ public final class PeerListener implements AutoCloseable {
         return Set.copyOf(senders);
     }
 
-    /** Returns why the latest failed connection failed, such as a rejected certificate. */
+    @Override
     public Optional<String> lastError() {
         return Optional.ofNullable(lastError);
     }

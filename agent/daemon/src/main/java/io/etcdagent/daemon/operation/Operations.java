@@ -23,7 +23,6 @@ import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem.ConflictView;
 import java.io.IOException;
 import java.time.Duration;
-import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.util.ArrayDeque;
@@ -32,7 +31,6 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -227,7 +225,7 @@ public final class Operations implements AutoCloseable {
             throw pendingWorkRefusal(kind);
         }
         OperationCheckpoint checkpoint = OperationCheckpoint.of(
-                newId(time.now()),
+                newId(time),
                 request,
                 requestedBy,
                 node,
@@ -253,8 +251,9 @@ public final class Operations implements AutoCloseable {
     }
 
     /** Returns a new ID, which consists of the time in UTC and eight random hexadecimal digits. */
-    public static String newId(Instant now) {
-        return ID_TIME_FORMAT.format(now) + "-" + UUID.randomUUID().toString().substring(0, 8);
+    public static String newId(Time time) {
+        return ID_TIME_FORMAT.format(time.now()) + "-"
+                + time.randomUuid().toString().substring(0, 8);
     }
 
     /** Refuses a request that is invalid regardless of the state of the node. May block on systemd. */

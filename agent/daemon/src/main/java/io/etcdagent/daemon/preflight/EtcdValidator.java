@@ -8,6 +8,7 @@ import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -57,6 +58,12 @@ final class EtcdValidator {
     private final ResultCache<List<PreflightFinding>> validationCache =
             new ResultCache<>(findings -> findings.stream().noneMatch(PreflightFinding::blocksRestart));
 
+    private final ProcessLauncher launcher;
+
+    EtcdValidator(ProcessLauncher launcher) {
+        this.launcher = launcher;
+    }
+
     /** Returns the version of the binary, or empty if it reports none. */
     Optional<EtcdVersion> version(NextStart nextStart, Path program) throws IOException {
         return versionCache.get(ResultCache.fingerprint(program), () -> {
@@ -87,7 +94,7 @@ final class EtcdValidator {
                         : validateFlags(nextStart, program));
     }
 
-    private static List<PreflightFinding> validateFlags(NextStart nextStart, Path program) throws IOException {
+    private List<PreflightFinding> validateFlags(NextStart nextStart, Path program) throws IOException {
         Map<String, String> variables = variables(nextStart.command());
         Command.Result result = runWithOverrides(nextStart, program, overrides(nextStart.settings()), variables);
         List<PreflightFinding> findings = new ArrayList<>(parseRejection(nextStart, result));
@@ -112,8 +119,7 @@ final class EtcdValidator {
                 "Remove them or correct their names (see etcd --help)");
     }
 
-    private static List<PreflightFinding> validateFile(NextStart nextStart, Path program, ConfigFile file)
-            throws IOException {
+    private List<PreflightFinding> validateFile(NextStart nextStart, Path program, ConfigFile file) throws IOException {
         boolean switchesUser = !nextStart.launcher().isEmpty();
         // etcd's user can influence the path, so make sure that it can read the file. Otherwise the temporary copy
         // would expose a file that only root can read.
@@ -176,7 +182,7 @@ final class EtcdValidator {
     }
 
     /** etcd reports unknown variables but not unknown config keys, so the keys are passed as variables. */
-    private static List<String> findUnknownKeys(NextStart nextStart, Path program, ConfigFile file) throws IOException {
+    private List<String> findUnknownKeys(NextStart nextStart, Path program, ConfigFile file) throws IOException {
         Map<String, String> variables = new HashMap<>();
         file.settings().forEach((key, value) -> {
             if (file.topLevelKeys().contains(key) && key.matches("[\\w-]+") && value.matches("[^\\x00]+")) {
@@ -257,7 +263,7 @@ final class EtcdValidator {
      * Overrides each setting in the form that the unit uses, so that etcd still rejects a flag that conflicts with its
      * variable.
      */
-    private static Command.Result runWithOverrides(
+    private Command.Result runWithOverrides(
             NextStart nextStart, Path program, Map<String, String> overrides, Map<String, String> unitVariables)
             throws IOException {
         EtcdCommand command = nextStart.command();
@@ -287,18 +293,16 @@ final class EtcdValidator {
         return run(nextStart, program, arguments, variables);
     }
 
-    private static Command.Result run(
-            NextStart nextStart, Path program, List<String> arguments, Map<String, String> variables)
+    private Command.Result run(NextStart nextStart, Path program, List<String> arguments, Map<String, String> variables)
             throws IOException {
         List<String> command = new ArrayList<>(nextStart.launcher());
         command.add(program.toString());
         command.addAll(arguments);
-        return new Command(
-                        command,
-                        TIMEOUT,
-                        Optional.of(variables),
-                        Optional.of(nextStart.settings().workingDirectory()).filter(Files::isExecutable))
-                .run();
+        return launcher.run(new Command(
+                command,
+                TIMEOUT,
+                Optional.of(variables),
+                Optional.of(nextStart.settings().workingDirectory()).filter(Files::isExecutable)));
     }
 
     private static List<PreflightFinding> parseRejection(NextStart nextStart, Command.Result result) {

@@ -14,6 +14,7 @@ import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
 import java.io.IOException;
 import java.io.InputStream;
@@ -56,7 +57,7 @@ public final class HostPreflight implements Preflight {
 
     private final List<Path> sandboxedDirectories;
     private final Time time;
-    private final EtcdValidator validator = new EtcdValidator();
+    private final EtcdValidator validator;
     private final CertificateCheck certificateCheck;
     private final DataCheck dataCheck;
 
@@ -71,11 +72,13 @@ public final class HostPreflight implements Preflight {
             Path stateDirectory,
             Optional<Path> agentCa,
             List<Path> sandboxedDirectories,
+            ProcessLauncher launcher,
             Time time) {
         this.reader = reader;
 
         this.sandboxedDirectories = sandboxedDirectories;
         this.time = time;
+        this.validator = new EtcdValidator(launcher);
         this.certificateCheck = new CertificateCheck(agentCa);
         this.dataCheck = new DataCheck(new AtomicFile(stateDirectory.resolve("wal-directory")), this::isHidden);
     }

@@ -8,9 +8,9 @@ import io.etcdagent.protocol.HealthReport.CheckView;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,10 +31,13 @@ public final class PreflightMonitor implements AutoCloseable {
     /** A critical finding degrades the node, so it must clear promptly. */
     private static final Duration CRITICAL_CHECK_INTERVAL = Duration.ofSeconds(2);
 
+    /** Bounds the memory that requests use while a check hangs. */
+    private static final int MAX_PENDING_REFRESHES = 100;
+
     private final Supplier<PreflightReport> preflight;
     private final Supplier<ClusterView> cluster;
     private final Loop loop;
-    private final AtomicReference<@Nullable CompletableFuture<Void>> pendingRefresh = new AtomicReference<>();
+    private final AtomicReference<List<Time.Signal>> pendingRefreshes = new AtomicReference<>(List.of());
     private volatile @Nullable CheckView latestCheck;
     private boolean firstPoll = true;
 
@@ -49,17 +52,15 @@ public final class PreflightMonitor implements AutoCloseable {
     }
 
     private Duration poll() {
-        CompletableFuture<Void> request = pendingRefresh.getAndSet(null);
-        boolean skip = firstPoll && request == null;
+        List<Time.Signal> requests = pendingRefreshes.getAndSet(List.of());
+        boolean skip = firstPoll && requests.isEmpty();
         firstPoll = false;
         if (skip) {
             return INITIAL_DELAY;
         }
         CheckView view = toView(preflight.get(), cluster.get());
         latestCheck = view;
-        if (request != null) {
-            request.complete(null);
-        }
+        requests.forEach(Time.Signal::raise);
         return switch (view.state()) {
             case OK -> CHECK_INTERVAL;
             case CRITICAL -> CRITICAL_CHECK_INTERVAL;
@@ -67,12 +68,16 @@ public final class PreflightMonitor implements AutoCloseable {
         };
     }
 
-    /** Requests a check that starts after this call. Concurrent callers share the same check. */
-    public CompletableFuture<Void> refresh() {
-        CompletableFuture<Void> newRequest = new CompletableFuture<>();
-        CompletableFuture<Void> pendingRequest = pendingRefresh.compareAndExchange(null, newRequest);
+    /**
+     * Requests a check that starts after this call. Concurrent callers share the same check.
+     *
+     * @param completed raised when the check has completed, unless too many callers are waiting
+     */
+    public void refresh(Time.Signal completed) {
+        pendingRefreshes.updateAndGet(pending -> Stream.concat(Stream.of(completed), pending.stream())
+                .limit(MAX_PENDING_REFRESHES)
+                .toList());
         loop.wake();
-        return (pendingRequest == null ? newRequest : pendingRequest).copy();
     }
 
     /** Returns the {@code next-start} health check, or empty until the first preflight has completed. */

@@ -143,7 +143,7 @@ public final class RolloutPlanner {
         Optional<MaintenanceWindow> window = parseWindow(request);
         List<RolloutMemberView> members = planMembers(request, cluster, time.timestamp());
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
-        String id = Operations.newId(time.now());
+        String id = Operations.newId(time);
         RolloutView view = RolloutView.builder(
                         id,
                         kind,

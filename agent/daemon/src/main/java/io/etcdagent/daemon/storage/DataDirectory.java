@@ -4,7 +4,6 @@ import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalRecord;
-import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -42,9 +41,6 @@ public final class DataDirectory {
 
     private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);
 
-    /** The mount table of this process (proc(5)). */
-    static final Path MOUNTINFO = Path.of("/proc/self/mountinfo");
-
     private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
 
     /** The owner of the start barrier on a host whose member has left the cluster. */
@@ -80,13 +76,18 @@ public final class DataDirectory {
      * @param wal etcd's {@code --wal-dir}, if set
      */
     public DataDirectory(Path directory, Optional<Path> wal) {
-        this(directory, wal, MOUNTINFO);
+        this(directory, wal, mountTable(directory));
     }
 
     DataDirectory(Path directory, Optional<Path> wal, Path mounts) {
         this.directory = directory.normalize();
         this.wal = wal.orElse(directory.resolve("member/wal")).normalize();
         this.mounts = mounts;
+    }
+
+    /** Returns the mount table of this process (proc(5)). */
+    static Path mountTable(Path directory) {
+        return directory.getFileSystem().getPath("/proc/self/mountinfo");
     }
 
     public Path path() {
@@ -172,7 +173,7 @@ public final class DataDirectory {
                         .matcher(fields[4])
                         .replaceAll(octal ->
                                 Matcher.quoteReplacement(String.valueOf((char) Integer.parseInt(octal.group(1), 8)))))
-                .anyMatch(mountPoint -> Path.of(mountPoint).equals(directory));
+                .anyMatch(mountPoint -> mountPoint.equals(directory.toString()));
     }
 
     // ---- start barrier ----
@@ -469,10 +470,15 @@ public final class DataDirectory {
             return 0;
         }
         try (Stream<Path> paths = Files.walk(root.toRealPath())) {
-            return paths.map(Path::toFile)
-                    .filter(File::isFile)
-                    .mapToLong(File::length)
-                    .sum();
+            long total = 0;
+            for (Path path : paths.filter(Files::isRegularFile).toList()) {
+                try {
+                    total += Files.size(path);
+                } catch (NoSuchFileException ignored) {
+                    // A running etcd deletes old WAL segments and snapshots.
+                }
+            }
+            return total;
         }
     }
 }

@@ -3,11 +3,12 @@ package io.etcdagent.daemon.time;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.UUID;
 
 /**
- * Abstracts clocks, threads and waiting. Code that uses only this interface can run in a deterministic simulation.
+ * Abstracts clocks, threads, waiting and random IDs. Code that uses only this interface can run in a deterministic simulation.
  *
- * <p>Never wait while holding a lock that another thread may need.
+ * <p>Never wait while holding a lock that another thread may need, unless it is a {@link Mutex}.
  */
 public interface Time {
 
@@ -32,6 +33,28 @@ public interface Time {
 
     /** Creates a new signal. */
     Signal signal();
+
+    /** Creates a new mutex. */
+    default Mutex mutex() {
+        Object monitor = new Object();
+        return task -> {
+            synchronized (monitor) {
+                task.run();
+            }
+        };
+    }
+
+    /** Returns a random UUID. */
+    default UUID randomUuid() {
+        return UUID.randomUUID();
+    }
+
+    /** A reentrant lock that may be held while waiting. */
+    interface Mutex {
+
+        /** Runs the task while holding the lock. */
+        void run(Runnable task);
+    }
 
     /** A running thread. */
     interface Worker {

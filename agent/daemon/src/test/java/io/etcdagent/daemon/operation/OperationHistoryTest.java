@@ -175,7 +175,7 @@ final class OperationHistoryTest {
     void read_returnsLatestFirstAndSkipsUnreadableFiles() throws Exception {
         Instant noon = Instant.parse("2026-11-27T12:00:00Z");
         List<String> ids = Stream.of(noon.plusSeconds(1), noon, noon.minus(Duration.ofHours(9)))
-                .map(Operations::newId)
+                .map(instant -> Operations.newId(new FakeTime(() -> 0, () -> instant)))
                 .toList();
         ids.forEach(this::addOperation);
         Files.writeString(file("20261127-040000-00000000"), "{\"version\":9,\"operation\":\"x\"}\n");

@@ -24,6 +24,7 @@ import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -115,7 +116,8 @@ public final class TestEngine {
         OtherClusters otherClusters = new OtherClusters(
                 connections, List.of(), observer::observeCluster, members -> {}, observer::observe, time);
         MemberData memberData = new MemberData(dataDirectory, Path.of("/nonexistent"));
-        RestoredData restoredData = new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of());
+        RestoredData restoredData =
+                new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of(), new ProcessLauncher());
         StorageLimits storage = new StorageLimits(
                 OptionalLong::empty, () -> OptionalLong.of(Long.MAX_VALUE), member -> OptionalLong.empty());
         return new Procedures(

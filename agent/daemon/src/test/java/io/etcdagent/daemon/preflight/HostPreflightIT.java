@@ -30,6 +30,7 @@ import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
@@ -147,6 +148,7 @@ final class HostPreflightIT {
                     directory,
                     Optional.empty(),
                     sandboxedDirectories,
+                    new ProcessLauncher(),
                     new SystemTime());
         }
         return preflight.check(clusterView);

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
+import io.etcdagent.daemon.etcd.Network;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.metrics.EventCounters;
 import io.etcdagent.daemon.operation.OperationHistory;
@@ -32,6 +33,7 @@ import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.wal.LockTable;
 import java.net.URI;
 import java.nio.file.Path;
@@ -136,8 +138,8 @@ final class SimulatedAgent {
                 diagnostics::diagnose,
                 new MemberData(Optional.empty(), NO_DIRECTORY),
                 FakeStagingEtcd.UNAVAILABLE,
-                new PeerCheck(Optional.empty(), host.time()),
-                new RestoredData(Optional.empty(), NO_DIRECTORY, List.of()),
+                new PeerCheck(Optional.empty(), new Network(), host.time()),
+                new RestoredData(Optional.empty(), NO_DIRECTORY, List.of(), new ProcessLauncher()),
                 new OtherClusters(
                         host.connections(),
                         List.of(),

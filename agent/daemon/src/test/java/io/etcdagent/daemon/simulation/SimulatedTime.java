@@ -3,6 +3,7 @@ package io.etcdagent.daemon.simulation;
 import io.etcdagent.daemon.time.Time;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.UUID;
 import java.util.concurrent.ExecutorService;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
@@ -99,6 +100,16 @@ final class SimulatedTime implements Time {
         return new SimulatedSignal();
     }
 
+    @Override
+    public Mutex mutex() {
+        return new SimulatedMutex();
+    }
+
+    @Override
+    public UUID randomUuid() {
+        return new UUID(scheduler.random().nextLong(), scheduler.random().nextLong());
+    }
+
     private boolean await(BooleanSupplier condition, Duration timeout, Object... description)
             throws InterruptedException {
         scheduler.currentTask();
@@ -114,6 +125,34 @@ final class SimulatedTime implements Time {
             throw new InterruptedException();
         }
         return satisfied;
+    }
+
+    private final class SimulatedMutex implements Mutex {
+        private Scheduler.@Nullable Task owner;
+
+        @Override
+        public void run(Runnable task) {
+            Scheduler.Task caller = scheduler.currentTask();
+            if (owner == caller) {
+                task.run();
+                return;
+            }
+            // Like a monitor, the mutex ignores an interrupt.
+            boolean interrupted = false;
+            while (owner != null) {
+                scheduler.waitUntil(() -> owner == null, Scheduler.FOREVER, "await mutex");
+                interrupted |= Thread.interrupted();
+            }
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+            owner = caller;
+            try {
+                task.run();
+            } finally {
+                owner = null;
+            }
+        }
     }
 
     private final class SimulatedSignal implements Signal {

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.testing;
 
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
 import java.util.Optional;
 
@@ -12,7 +13,8 @@ public final class FakeStagingEtcd {
             () -> {
                 throw new UnitException("this test has no unit");
             },
-            Optional.empty());
+            Optional.empty(),
+            new ProcessLauncher());
 
     private FakeStagingEtcd() {}
 }

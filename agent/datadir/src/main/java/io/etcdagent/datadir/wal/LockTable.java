@@ -49,7 +49,7 @@ public final class LockTable {
 
     /** Returns whether the file is write-locked, or empty if that cannot be determined. */
     private Optional<Boolean> findWriteLock(Path file) {
-        try (BufferedReader lines = Files.newBufferedReader(table)) {
+        try (BufferedReader lines = Files.newBufferedReader(inFileSystemOf(file, table))) {
             String inode = String.valueOf(Files.getAttribute(file, "unix:ino"));
             Optional<String> device = device(file);
             return Optional.of(lines.lines()
@@ -71,9 +71,14 @@ public final class LockTable {
         long major = (device >>> 8 & 0xfff) | (device >>> 32 & ~0xfffL);
         long minor = (device & 0xff) | (device >>> 12 & ~0xffL);
         String name = major + ":" + minor;
-        try (Stream<String> lines = Files.lines(mounts)) {
+        try (Stream<String> lines = Files.lines(inFileSystemOf(file, mounts))) {
             return lines.anyMatch(line -> line.split(" ", 4)[2].equals(name)) ? Optional.of(name) : Optional.empty();
         }
+    }
+
+    /** A file system that is not the default one, such as a simulated one, has its own tables. */
+    private static Path inFileSystemOf(Path file, Path table) {
+        return file.getFileSystem().getPath(table.toString());
     }
 
     private static String device(Matcher lock) {

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.EtcdHttp;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.Network;
 import io.etcdagent.daemon.etcd.PeerListener;
 import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.operation.OperationRun;
@@ -29,6 +30,7 @@ public final class PeerCheck {
     private static final URI DEFAULT_LISTEN_URL = URI.create("http://localhost:2380");
 
     private final Optional<LocalMember> member;
+    private final Network network;
     private final Time time;
 
     /**
@@ -36,8 +38,9 @@ public final class PeerCheck {
      *
      * @param member etcd's settings, or empty if they are unavailable
      */
-    public PeerCheck(Optional<LocalMember> member, Time time) {
+    public PeerCheck(Optional<LocalMember> member, Network network, Time time) {
         this.member = member;
+        this.network = network;
         this.time = time;
     }
 
@@ -56,12 +59,12 @@ public final class PeerCheck {
         List<String> errors = new ArrayList<>();
         for (URI url : listenUrls(member.get())) {
             try {
-                PeerListener.checkBind(url, etcdDown);
+                network.checkBind(url, etcdDown);
             } catch (IOException e) {
                 errors.add(e.getMessage() + ".");
             }
         }
-        EtcdHttp http = new EtcdHttp(
+        EtcdHttp http = network.newHttpClient(
                 member.get().peerClientFiles().map(files -> new ClientTls(files, time::nanos)), time::nanos);
         peers.forEach(peer -> connect(peer, http, member.get()).ifPresent(errors::add));
         return errors;
@@ -118,7 +121,7 @@ public final class PeerCheck {
                     "skipping the check of inbound connections, because etcd generates its peer certificate");
             return Optional.empty();
         }
-        try (PeerListener listener = PeerListener.open(listenUrls, identity)) {
+        try (Network.PeerPort listener = network.listen(listenUrls, identity)) {
             List<MemberId> peerIds = peers.stream().map(Member::id).toList();
             Set<MemberId> senders = run.poller(Duration.ZERO)
                     .poll(time.after(INBOUND_TIMEOUT), listener::poll, ids -> ids.containsAll(peerIds));

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
@@ -86,6 +87,7 @@ public final class RestoredData {
     private final Optional<LocalMember> member;
     private final Path backupDirectory;
     private final List<Path> toolDirectories;
+    private final ProcessLauncher launcher;
 
     /**
      * Creates an instance without accessing the disk.
@@ -93,10 +95,12 @@ public final class RestoredData {
      * @param member etcd's settings, or empty if they are unavailable
      * @param toolDirectories the directories to search for the restore tool, in order of preference
      */
-    public RestoredData(Optional<LocalMember> member, Path backupDirectory, List<Path> toolDirectories) {
+    public RestoredData(
+            Optional<LocalMember> member, Path backupDirectory, List<Path> toolDirectories, ProcessLauncher launcher) {
         this.member = member;
         this.backupDirectory = backupDirectory;
         this.toolDirectories = List.copyOf(toolDirectories);
+        this.launcher = launcher;
     }
 
     // ---- the source ----
@@ -274,7 +278,7 @@ public final class RestoredData {
     boolean canBumpRevision() throws IOException {
         List<String> argv = restoreCommand();
         argv.add("--help");
-        Command.Result help = new Command(argv, HELP_TIMEOUT).run();
+        Command.Result help = launcher.run(new Command(argv, HELP_TIMEOUT));
         if (!help.succeeded()) {
             throw new IOException(String.join(" ", argv) + " failed with exit status " + help.exitStatus());
         }
@@ -326,7 +330,7 @@ public final class RestoredData {
             argv.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
         }
         Path database = MemberFiles.databaseFile(data().staging().path());
-        Command.Result result = new Command(argv, RESTORE_TIMEOUT).run();
+        Command.Result result = launcher.run(new Command(argv, RESTORE_TIMEOUT));
         // Moving the old data aside is irreversible, so verify that the new data exists.
         if (!result.succeeded() || !Files.exists(database)) {
             throw new IOException("Cannot restore " + file + ": "

@@ -9,9 +9,9 @@ import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.preflight.HostPreflight.NextStartReader;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
 import java.io.ByteArrayOutputStream;
-import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -20,6 +20,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -78,15 +79,17 @@ public final class StagingEtcd {
 
     private final NextStartReader reader;
     private final Optional<LocalMember> member;
+    private final ProcessLauncher launcher;
 
     /**
      * Creates an instance without performing any I/O.
      *
      * @param member the settings that the agent works with, or empty if they are unavailable
      */
-    public StagingEtcd(NextStartReader reader, Optional<LocalMember> member) {
+    public StagingEtcd(NextStartReader reader, Optional<LocalMember> member, ProcessLauncher launcher) {
         this.reader = reader;
         this.member = member;
+        this.launcher = launcher;
     }
 
     /** Checks whether the agent can run the unit's etcd with the unit's peer settings. Changes nothing. */
@@ -149,18 +152,14 @@ public final class StagingEtcd {
                     "the unit or its settings have changed since the operation began (see etcd-agent --check-config)");
         }
         Path logFile = staging.path().resolve("etcd.log");
-        ProcessBuilder builder = new ProcessBuilder(supported.program().toString(), "--data-dir=" + staging.path())
-                .directory(staging.path().toFile())
-                .redirectInput(new File("/dev/null"))
-                .redirectErrorStream(true)
-                .redirectOutput(logFile.toFile());
-        builder.environment().clear();
+        List<String> argv = List.of(supported.program().toString(), "--data-dir=" + staging.path());
+        Map<String, String> environment = new HashMap<>();
         settings(nextStart.settings(), staging, initialCluster)
-                .forEach((flag, value) -> builder.environment().put(EtcdSettings.variable(flag), value));
+                .forEach((flag, value) -> environment.put(EtcdSettings.variable(flag), value));
         Files.write(logFile, new byte[0]);
         InputStream output = Files.newInputStream(logFile);
         try {
-            return new Instance(builder.start(), output);
+            return new Instance(launcher.start(argv, environment, staging.path(), logFile), output);
         } catch (IOException e) {
             output.close();
             throw e;

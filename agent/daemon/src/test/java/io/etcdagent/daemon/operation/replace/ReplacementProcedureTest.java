@@ -22,6 +22,7 @@ import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.daemon.time.SystemTime;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.NextStep;
@@ -95,7 +96,7 @@ class ReplacementProcedureTest {
                     engine.localEtcd(),
                     engine.coordination(),
                     engine.lifecycle(),
-                    new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of()),
+                    new RestoredData(Optional.empty(), Path.of("/nonexistent"), List.of(), new ProcessLauncher()),
                     Optional::empty);
         }
 

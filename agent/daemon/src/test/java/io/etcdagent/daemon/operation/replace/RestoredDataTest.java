@@ -10,6 +10,7 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -43,7 +44,7 @@ class RestoredDataTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty());
-        return new RestoredData(Optional.of(member), directory.resolve("backups"), List.of());
+        return new RestoredData(Optional.of(member), directory.resolve("backups"), List.of(), new ProcessLauncher());
     }
 
     private void write(String file, String content) throws IOException {

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
@@ -131,6 +132,7 @@ final class StagingEtcdIT {
         Path environment = Files.writeString(directory.resolve("etcd.env"), "ETCD_CONFIG_FILE=" + configFile + "\n");
         return new StagingEtcd(
                 () -> ChildProcessDiscovery.nextStart(program, environment, directory),
-                ChildProcessDiscovery.discover(program, environment, directory).member());
+                ChildProcessDiscovery.discover(program, environment, directory).member(),
+                new ProcessLauncher());
     }
 }

@@ -1,0 +1,251 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.api.AgentApi;
+import io.etcdagent.daemon.api.DataApi;
+import io.etcdagent.daemon.api.HealthApi;
+import io.etcdagent.daemon.api.LockApi;
+import io.etcdagent.daemon.api.OperationsApi;
+import io.etcdagent.daemon.api.RolloutsApi;
+import io.etcdagent.daemon.backup.BackupHooks;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.ConfigTracker;
+import io.etcdagent.daemon.data.DataReader;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.PeerUrlChange;
+import io.etcdagent.daemon.etcd.ClientTls;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.metrics.AgentMetrics;
+import io.etcdagent.daemon.metrics.EventCounters;
+import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
+import io.etcdagent.daemon.storage.SandboxMounts;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.OperationKind;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The agent without its listeners and its watchdog: {@link AgentCore}, {@link HostServices} and the API on top of them.
+ * The daemon and the simulation both use this class.
+ */
+public final class AgentServices {
+
+    private static final Logger log = LoggerFactory.getLogger(AgentServices.class);
+
+    private final ConfigTracker configTracker;
+    private final LocalHost host;
+    private final Optional<ClientTls> tls;
+    private final Supplier<Optional<String>> listenerError;
+    private final ClusterServices cluster;
+    private final AgentCore core;
+    private final SelfRestart selfRestart;
+    private final AgentApi api;
+
+    /**
+     * Creates all components and loads their saved state. Nothing runs until the {@linkplain #core core} is started.
+     *
+     * @param supervised whether systemd restarts the agent after it exits
+     * @param listenerError returns the problem of the TLS listener, for the health report
+     */
+    public AgentServices(
+            ConfigTracker configTracker,
+            Platform platform,
+            LocalHost host,
+            LocalState state,
+            Optional<ClientTls> tls,
+            BackupHooks backupHooks,
+            boolean supervised,
+            Supplier<Optional<String>> listenerError) {
+        this.configTracker = configTracker;
+        this.host = host;
+        this.tls = tls;
+        this.listenerError = listenerError;
+        AgentConfig config = configTracker.current();
+        Time time = host.time();
+
+        CoreConfig coreConfig = CoreConfig.from(configTracker, platform.rolloutGateTimeout());
+        EventCounters counters = new EventCounters(time::nanos);
+        RollbackDetector rollbacks = new RollbackDetector(
+                state.directory(),
+                host.unit(),
+                member -> describeMismatch(member).isPresent(),
+                host.connections(),
+                config.keys().highWaterMarks(),
+                host.identity().host(),
+                time);
+        cluster = new ClusterServices(coreConfig, host, state, rollbacks::losses, counters);
+        HostServices services =
+                new HostServices(configTracker, platform, host, state, cluster, rollbacks, tls, backupHooks);
+        core = new AgentCore(coreConfig, host, state, cluster, services.newDataAccess(), counters, services);
+
+        selfRestart = createSelfRestart(supervised);
+        cluster.health().setUnitListener(this::followSettings);
+
+        HealthApi healthApi = new HealthApi(
+                cluster.health(),
+                services.nodeMonitor(),
+                services.preflightMonitor(),
+                cluster.sharedState(),
+                coreConfig.maxObservationAge().plus(CoreConfig.CALL_TIMEOUT),
+                core.operations(),
+                core.rollouts(),
+                services.backups(),
+                services.otherClusters(),
+                core.gates(),
+                cluster::localNode,
+                services::diagnose,
+                this::localProblems,
+                time);
+        AgentMetrics metrics = new AgentMetrics(
+                host.identity().agentVersion(),
+                counters,
+                cluster.health(),
+                healthApi::health,
+                services.nodeMonitor(),
+                rollbacks,
+                cluster.sharedState(),
+                core.operations(),
+                core.rollouts(),
+                services.backups());
+        api = createApi(healthApi, metrics, services, rollbacks, counters);
+    }
+
+    public ClusterServices cluster() {
+        return cluster;
+    }
+
+    public AgentCore core() {
+        return core;
+    }
+
+    public AgentApi api() {
+        return api;
+    }
+
+    /** Returns whether the agent must exit so that systemd restarts it. */
+    public boolean isRestartRequested() {
+        return selfRestart.pendingReason().isPresent();
+    }
+
+    SelfRestart selfRestart() {
+        return selfRestart;
+    }
+
+    private AgentApi createApi(
+            HealthApi healthApi,
+            AgentMetrics metrics,
+            HostServices services,
+            RollbackDetector rollbacks,
+            EventCounters counters) {
+        return new AgentApi(
+                healthApi,
+                new OperationsApi(
+                        core.operations(), this::restartIfOutdated, counters::recordRefusals, host.probeExecutor()),
+                new RolloutsApi(core.rollouts(), counters::recordRefusals),
+                new LockApi(
+                        cluster.lock(),
+                        cluster.disruptionRecord(),
+                        core.unlocker(),
+                        cluster.registry(),
+                        cluster.coordinationClient(),
+                        () -> cluster.latestView().members()),
+                new DataApi(new DataReader(cluster.newDataClient(), cluster::connection)),
+                new RollbackAcceptance(
+                        core.localEtcd(),
+                        core.observer(),
+                        host.connections(),
+                        host.time(),
+                        services.otherClusters(),
+                        rollbacks,
+                        core.rollouts()::abortActive)::accept,
+                services.backups()::view,
+                services.backups()::submit,
+                metrics::render);
+    }
+
+    private SelfRestart createSelfRestart(boolean supervised) {
+        Optional<SandboxMounts> dataMounts = configTracker
+                .current()
+                .member()
+                .map(member ->
+                        SandboxMounts.capture(member.settings().dataDirectory().value()));
+        return new SelfRestart(
+                configTracker,
+                () -> dataMounts.isPresent() && dataMounts.get().wasReplaced(),
+                () -> supervised && !isOperationRunning());
+    }
+
+    private void followSettings(UnitState unit, boolean onDemand) {
+        updateConfig(unit, onDemand);
+        if (unit.mainPid() != 0) {
+            selfRestart.checkConnectionSettings();
+        }
+    }
+
+    private void updateConfig(UnitState unit, boolean onDemand) {
+        ClusterView view = cluster.latestView();
+        configTracker.update(
+                unit.mainPid(), view.localId().flatMap(view::status).isPresent(), onDemand);
+    }
+
+    /** Returns the reason if the agent has to restart before it can run the operation, and initiates that restart. */
+    private Optional<String> restartIfOutdated(OperationKind kind) {
+        try {
+            updateConfig(host.unit().state(), true);
+        } catch (UnitException e) {
+            // The gates of the operation report this.
+            log.debug("Cannot read the state of {}: {}", host.unit().name(), e.getMessage());
+        }
+        return selfRestart.checkBefore(kind);
+    }
+
+    /** Returns a message if the member at the local endpoint is not the one in etcd's configuration. */
+    private Optional<String> describeMismatch(Member respondingMember) {
+        return configTracker.current().member().flatMap(member -> member.describeNameMismatch(respondingMember));
+    }
+
+    /** Returns the problems of this agent that a health check of the members does not reveal. */
+    private List<String> localProblems() {
+        Stream<String> problems = Stream.of(
+                        cluster.latestView().localMember().flatMap(member -> describeMismatch(member)),
+                        tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
+                        listenerError.get(),
+                        core.rollouts()
+                                .formatError()
+                                .map(error -> "This agent cannot take part in the rollout: " + error + "."))
+                .flatMap(Optional::stream);
+        Stream<String> peerUrlProblem =
+                findOutdatedPeerUrl().stream().flatMap(change -> Stream.of(change.describe(), PeerUrlChange.REMEDY));
+        return Stream.concat(problems, peerUrlProblem).toList();
+    }
+
+    /**
+     * Returns the change if etcd already runs with peer URLs that the member list lacks. Such a member looks healthy
+     * because it still dials its peers. However, it cannot receive a snapshot or reach a second member in the same state.
+     */
+    private Optional<PeerUrlChange> findOutdatedPeerUrl() {
+        ClusterView view = cluster.latestView();
+        Member member = view.localMember().orElse(null);
+        LocalMember configured = configTracker.current().member().orElse(null);
+        if (member == null
+                || configured == null
+                || view.status(member.id()).isEmpty()
+                || view.isListStale()
+                || describeMismatch(member).isPresent()) {
+            return Optional.empty();
+        }
+        return PeerUrlChange.find(member, configured.settings()).filter(change -> !change.isPossibleAlias());
+    }
+
+    /** Returns whether an operation is running, which the next agent process would have to resume after an exit. */
+    private boolean isOperationRunning() {
+        return core.operations().current().isPresent();
+    }
+}

@@ -1,0 +1,52 @@
+package io.etcdagent.daemon.etcd;
+
+import java.io.IOException;
+import java.net.URI;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.LongSupplier;
+
+/** Opens the sockets to and from etcd that are not gRPC connections. The simulation overrides all methods. */
+public class Network {
+
+    /** A bound peer port that records which members connect to it. Not thread-safe. */
+    public interface PeerPort extends AutoCloseable {
+
+        /** Handles at most one connection per address, and returns the members that have sent a request so far. */
+        Set<MemberId> poll();
+
+        /** Returns why the latest failed connection failed, such as a rejected certificate. */
+        Optional<String> lastError();
+
+        @Override
+        void close();
+    }
+
+    /**
+     * Creates an HTTP client.
+     *
+     * @param tls the TLS configuration for {@code https} endpoints
+     */
+    public EtcdHttp newHttpClient(Optional<ClientTls> tls, LongSupplier nanoClock) {
+        return new EtcdHttp(tls, nanoClock);
+    }
+
+    /**
+     * Verifies that a listen URL can be bound.
+     *
+     * @param checkPort false to check only the address, because the running etcd may hold the port
+     */
+    public void checkBind(URI listenUrl, boolean checkPort) throws IOException {
+        PeerListener.bind(listenUrl, checkPort ? UrlHost.port(listenUrl) : 0).close();
+    }
+
+    /**
+     * Binds the addresses of the given listen URLs.
+     *
+     * @param identity required if a URL uses TLS
+     */
+    public PeerPort listen(List<URI> listenUrls, Optional<PeerListener.Identity> identity) throws IOException {
+        return PeerListener.open(listenUrls, identity);
+    }
+}
