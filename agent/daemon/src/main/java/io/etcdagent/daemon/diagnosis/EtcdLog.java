@@ -1,11 +1,12 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.discovery.EtcdOutput;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * etcd's log, with terminal control characters removed. The lines contain untrusted input such as keys.
+ * etcd's log, with terminal control characters and the values of settings removed. The lines contain untrusted input such as keys.
  *
  * @param current the last lines of the latest invocation, oldest first
  * @param previous the lines of the previous invocation if systemd has just restarted etcd automatically
@@ -39,7 +40,7 @@ public record EtcdLog(List<String> current, List<String> previous) {
 
     private static String sanitize(String line) {
         return UNSAFE_CHARACTERS
-                .matcher(WHITESPACE.matcher(line).replaceAll(" "))
+                .matcher(WHITESPACE.matcher(EtcdOutput.redactSettings(line)).replaceAll(" "))
                 .replaceAll("?");
     }
 

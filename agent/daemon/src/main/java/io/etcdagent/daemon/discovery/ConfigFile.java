@@ -22,6 +22,7 @@ import org.snakeyaml.engine.v2.api.lowlevel.Compose;
 import org.snakeyaml.engine.v2.api.lowlevel.Present;
 import org.snakeyaml.engine.v2.api.lowlevel.Serialize;
 import org.snakeyaml.engine.v2.common.FlowStyle;
+import org.snakeyaml.engine.v2.exceptions.MarkedYamlEngineException;
 import org.snakeyaml.engine.v2.exceptions.YamlEngineException;
 import org.snakeyaml.engine.v2.nodes.MappingNode;
 import org.snakeyaml.engine.v2.nodes.Node;
@@ -74,10 +75,13 @@ public record ConfigFile(
             }
             return config;
         } catch (YamlEngineException e) {
-            throw new IOException(
-                    file + " is not valid YAML: "
-                            + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
-                    e);
+            // The parser's message is omitted, because it quotes the file, which may contain a password.
+            String location = e instanceof MarkedYamlEngineException marked
+                    ? marked.getProblemMark()
+                            .map(mark -> " (line " + (mark.getLine() + 1) + ")")
+                            .orElse("")
+                    : "";
+            throw new IOException(file + " is not valid YAML" + location);
         }
     }
 

@@ -90,8 +90,10 @@ public final class ConfigWarnings {
                 .sorted()
                 .filter(name -> !BOOTSTRAP_SETTING.matcher(name).matches())
                 .filter(name -> !formatValue(runningSettings, name).equals(formatValue(nextSettings, name)))
-                .map(name -> name + " is " + formatValue(runningSettings, name) + " and will be "
-                        + formatValue(nextSettings, name))
+                .map(name -> EtcdSettings.isPrintable(name)
+                        ? name + " is " + formatValue(runningSettings, name) + " and will be "
+                                + formatValue(nextSettings, name)
+                        : name + " will change")
                 .toList();
     }
 

@@ -12,6 +12,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** etcd's settings by flag name, each with its source. An empty value counts as unset, so etcd's default applies. */
@@ -24,6 +25,16 @@ public final class EtcdSettings {
             "advertise-client-urls", "http://localhost:2379",
             "initial-advertise-peer-urls", "http://localhost:2380",
             "initial-cluster-state", "new");
+
+    /** The settings that hold no secret. Any other name may be a password that shares etcd's environment file. */
+    private static final Pattern PRINTABLE = Pattern.compile("(?:experimental-)?(?:"
+            + "name|(?:data|wal)-dir|config-file|(?:listen|advertise|initial-advertise)-(?:peer|client|client-http|metrics)-urls"
+            + "|initial-cluster(?:-state)?|force-new-cluster|heartbeat-interval|election-timeout|pre-vote"
+            + "|snapshot-(?:count|catchup-entries)|max-(?:snapshots|wals|learners|txn-ops|request-bytes|concurrent-streams)"
+            + "|quota-backend-bytes|auto-compaction-(?:mode|retention)|strict-reconfig-check|enable-(?:v2|pprof|grpc-gateway)"
+            + "|(?:peer-)?(?:client-)?(?:cert-file|key-file|trusted-ca-file|crl-file|cert-auth|auto-tls)"
+            + "|cipher-suites|tls-(?:min|max)-version|initial-corrupt-check|corrupt-check-time|feature-gates"
+            + "|logger|log-(?:level|format|outputs?)|debug|metrics|proxy|v2-deprecation)");
 
     private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "[::]");
     private static final Set<String> TRUE_VALUES = Set.of("true", "1", "t", "y", "yes", "on");
@@ -118,6 +129,23 @@ public final class EtcdSettings {
     /** Returns the names of all settings that are present. */
     public Set<String> names() {
         return values.keySet();
+    }
+
+    /** Returns whether the value of a setting may appear in messages and logs. */
+    static boolean isPrintable(String name) {
+        return PRINTABLE.matcher(name).matches();
+    }
+
+    /** Replaces each value in the text that may be a secret with asterisks. */
+    public String redact(String text) {
+        String result = text;
+        for (String name : names()) {
+            if (isSet(name) && !isPrintable(name)) {
+                String value = get(name).orElseThrow().value();
+                result = result.replaceAll("(?<!\\w)" + Pattern.quote(value) + "(?!\\w)", "***");
+            }
+        }
+        return result;
     }
 
     private SourcedValue<String> defaultValue(String value) {

@@ -321,7 +321,8 @@ final class EtcdValidator {
                 reason.isEmpty()
                         ? "etcd rejected its configuration without an error message (exit status " + result.exitStatus()
                                 + ")."
-                        : "etcd's configuration is invalid: " + reason + (reason.endsWith(".") ? "" : "."),
+                        : "etcd's configuration is invalid: "
+                                + nextStart.settings().redact(reason) + (reason.endsWith(".") ? "" : "."),
                 "Correct it in " + location));
     }
 }

@@ -1,9 +1,14 @@
 package io.etcdagent.daemon.diagnosis;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.discovery.EtcdOutput;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 final class EtcdLogTest {
 
@@ -31,5 +36,22 @@ final class EtcdLogTest {
                 List.of(CONFIGURING_LINE, "c"),
                 InvocationLog.fromLatest(List.of("a", CONFIGURING_LINE, "b", CONFIGURING_LINE, "c"))
                         .lines());
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "unrecognized environment variable ETCD_ROOT_PASSWORD=a \"secret\"",
+                "2026-11-27 01:00:00.000000 W | pkg/flags: unrecognized environment variable ETCD_ROOT_PASSWORD=secret",
+                "{\"level\":\"warn\",\"msg\":\"unrecognized environment variable\",\"environment-variable\":\"ETCD_ROOT_PASSWORD=\\\"ETCD_NAME=secret\"}",
+                "{\"level\":\"info\",\"msg\":\"recognized and used environment variable\",\"variable-name\":\"ETCD_DISCOVERY_PASSWORD\",\"variable-value\":\"secret\"}",
+                "{\"level\":\"info\",\"msg\":\"Running: \",\"args\":[\"etcd\",\"--PASSWORD\",\"secret\"]}"
+            })
+    void tail_lineWithSetting_omitsValue(String line) {
+        String printed = new EtcdLog(List.of(line), List.of()).tail().get(0);
+
+        assertFalse(printed.contains("secret"), printed);
+        assertTrue(printed.contains("_PASSWORD") || printed.contains("Running: "), printed);
+        assertFalse(EtcdOutput.findExitReason(List.of(line)).orElseThrow().contains("secret"));
     }
 }

@@ -16,6 +16,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class ConfigWarningsTest {
 
@@ -226,5 +227,17 @@ class ConfigWarningsTest {
                 "CN=old is valid from 2016-01-01T00:00:00Z to 2026-11-24T00:00:00Z; CN=next is valid from"
                         + " 2026-11-26T00:00:00Z",
                 checkAuthorities(EXPIRED, FUTURE));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"root-password", "auth-token", "backup-urls", "name-secret"})
+    void checkNextStart_changedUnknownSetting_omitsValues(String name) {
+        List<String> command = List.of("etcd");
+        String variable = EtcdSettings.variable(name) + "=new-secret";
+
+        assertSingleProblem(
+                false, ": " + name + " will change. If", checkNextStart(command, Map.of(name, "old-secret"), variable));
+        assertSingleProblem(
+                false, ": " + name + " will change. If", checkNextStart(command, Map.of(name, "old-secret")));
     }
 }

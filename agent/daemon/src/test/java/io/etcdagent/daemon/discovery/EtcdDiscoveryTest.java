@@ -19,6 +19,8 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Uses real files and a fake systemctl that mimics the output of systemd 252. */
 class EtcdDiscoveryTest {
@@ -201,6 +203,17 @@ class EtcdDiscoveryTest {
                 Optional.of(new SourcedValue<>("existing", "initial-cluster-state in etcd.yaml")),
                 member.settings().get("initial-cluster-state"));
         assertEquals(Optional.of(Path.of("/var/log/etcd.log")), member.logFile());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"password: \"secret", "password: *secret", "password: secret: x", "password: !secret x"})
+    void discover_malformedConfigFile_doesNotQuoteContent(String line) throws Exception {
+        writeUnit("/usr/bin/etcd --config-file=etcd.yaml", 0, "");
+        writeFile("etcd.yaml", "name: m1\n" + line);
+
+        String message = discover().problems().get(0).message();
+
+        assertTrue(message.endsWith("is not valid YAML (line 2)"), message);
     }
 
     @Test

@@ -231,6 +231,14 @@ final class HostPreflightIT {
     }
 
     @Test
+    void check_errorQuotesUnknownVariable_omitsValue() throws IOException {
+        variables.put("ETCD_ROOT_PASSWORD", "hunter2");
+        command = ETCD + " $ETCD_ROOT_PASSWORD";
+
+        assertMessageContains("'***' is not a valid flag");
+    }
+
+    @Test
     void check_leavesDataDirLogFileAndSocketUntouched() throws IOException {
         Path socket = Files.createFile(directory.resolve("localhost:2379"));
         variables.remove("ETCD_DATA_DIR");
