@@ -35,6 +35,10 @@ info:
     `observe`. Over TLS, the role is determined by the names in the client certificate (ETCD_AGENT_REMOTE_OBSERVE,
     _INSPECT, _OPERATE). Unlisted clients have no role.
 
+    Lines from etcd's log and the output of hooks require `inspect`. They appear only in a diagnosis (`evidence`, `line`
+    and `logTail`) and in the `output` of an operation event. With `observe`, these fields contain a note that the text
+    was withheld. A rollout contains neither, because etcd's clients can read it.
+
     HEAD is supported wherever GET is. The request line and the headers are limited to 8 KiB each, and the body to 64
     KiB. Over TLS, each certificate is limited to 32 connections and 8 concurrent streams, and all remote clients share
     a limit of one watch and two concurrent data reads. At the connection limit, the longest-idle connection is closed.
@@ -1483,6 +1487,7 @@ components:
         time: { type: string, format: date-time }
         elapsedMillis: { type: integer, format: int64, description: Milliseconds since the operation started. }
         operation: { $ref: "#/components/schemas/OperationView" }
+        output: { type: string, description: "A line that a hook or etcd has written, prefixed with its source. Withheld without the role inspect." }
 
     RolloutRequest:
       type: object
@@ -1585,7 +1590,7 @@ components:
     RolloutMemberView:
       description: The progress of one member in a rollout.
       type: object
-      required: [id, name, state, message, gates, log]
+      required: [id, name, state, message, gates]
       properties:
         id: { type: string }
         name: { type: string }
@@ -1599,10 +1604,6 @@ components:
           type: array
           description: The failed gates that are delaying the operation or caused it to be refused.
           items: { $ref: "#/components/schemas/GateView" }
-        log:
-          type: array
-          description: For a failed member, the last lines of etcd's log, oldest first.
-          items: { type: string }
         dbSize: { $ref: "#/components/schemas/DbSizeChange", description: Set after a successful defragmentation. }
 
     InspectLine:

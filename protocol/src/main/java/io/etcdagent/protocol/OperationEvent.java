@@ -1,6 +1,7 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One line of {@code GET /v1/operations/ID/events}.
@@ -8,6 +9,13 @@ import io.avaje.jsonb.Json;
  * @param sequence the event number, starting at 1 for each operation
  * @param elapsedMillis the time since the operation started
  * @param operation the state of the operation after the event
+ * @param output a line that a hook or etcd has written, prefixed with its source; null for other events. Requires the
+ *     role {@code inspect}, so it must never be copied into a message
  */
 @Json
-public record OperationEvent(long sequence, String time, long elapsedMillis, OperationView operation) {}
+public record OperationEvent(
+        long sequence,
+        String time,
+        long elapsedMillis,
+        OperationView operation,
+        @Nullable String output) {}

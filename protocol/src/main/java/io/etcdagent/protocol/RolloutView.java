@@ -57,7 +57,6 @@ public record RolloutView(
      * @param phase the current or final phase of the member's operation
      * @param message the current activity, the result or, in a dry run, the reason for the member's position
      * @param gates the failed gates that are delaying the operation or caused it to be refused
-     * @param log for a failed member, the last lines of etcd's log, oldest first
      * @param dbSize the result of a successful defragmentation
      * @param notice the structured form of the message, once an agent has reported on the member
      */
@@ -71,13 +70,12 @@ public record RolloutView(
             @Nullable String startedAt,
             @Nullable String endedAt,
             List<GateView> gates,
-            List<String> log,
             @Nullable DbSizeChange dbSize,
             @Nullable Notice notice) {
 
         public static RolloutMemberView pending(String id, String name, String message) {
             return new RolloutMemberView(
-                    id, name, RolloutMemberState.PENDING, null, message, null, null, List.of(), List.of(), null, null);
+                    id, name, RolloutMemberState.PENDING, null, message, null, null, List.of(), null, null);
         }
     }
 

@@ -18,6 +18,7 @@ import io.etcdagent.protocol.client.AgentUnreachableException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -195,7 +196,8 @@ final class OperationRunner {
             OperationView operation = event.operation();
             if (ctl.isJson()) {
                 terminal.print(ctl.toJsonLine(event));
-            } else if (operation.state() == OperationState.RUNNING && !isDuplicate(operation)) {
+            } else if (operation.state() == OperationState.RUNNING
+                    && (event.output() != null || !isDuplicate(operation))) {
                 // The final event is printed as the result.
                 terminal.print(format(event));
             }
@@ -212,7 +214,8 @@ final class OperationRunner {
             String elapsed = "%7s".formatted(formatDuration(Duration.ofMillis(event.elapsedMillis())));
             String phase = "%-12s".formatted(event.operation().phase().wireName());
             return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  "
-                    + event.operation().message();
+                    + Objects.requireNonNullElse(
+                            event.output(), event.operation().message());
         }
     }
 }

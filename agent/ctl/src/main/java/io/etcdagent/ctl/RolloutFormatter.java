@@ -285,10 +285,6 @@ final class RolloutFormatter {
                 lines.addAll(NoticeLayout.indent(
                         memberSteps.stream().map(NextStep::text).distinct().toList()));
             }
-            if (!member.log().isEmpty()) {
-                lines.add("Last lines of the etcd log on " + formatMemberName(member) + ':');
-                lines.addAll(NoticeLayout.indent(member.log()));
-            }
         }
         steps.addAll(nextSteps(rollout));
         lines.addAll(NoticeLayout.formatNextSteps(steps));

@@ -78,13 +78,12 @@ final class Normalizer implements UnaryOperator<String> {
     }
 
     /**
-     * Removes lines that depend on timing: retries within a phase, intermediate rollout states, and quoted log lines.
+     * Removes lines that depend on timing: retries within a phase and intermediate rollout states.
      */
     private void addTimingRules() {
         addRule("(?m)^(  <elapsed>  (verify|catch-up|promote) .*\\n)(  <elapsed>  \\2 .*\\n)+", "$1");
         addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");
         addRule("(?m)^  > etcd-.*\\n", "");
-        addRule("(?m)^  etcd logged: .*\\n", "");
     }
 
     private void addRule(String regex, String replacement) {

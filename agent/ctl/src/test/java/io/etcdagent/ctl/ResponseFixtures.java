@@ -112,7 +112,7 @@ final class ResponseFixtures {
     }
 
     static OperationEvent event(long sequence, OperationKind kind, OperationState state, Phase phase, String message) {
-        return new OperationEvent(sequence, STARTED_AT, sequence * 1100, operation(kind, state, phase, message));
+        return new OperationEvent(sequence, STARTED_AT, sequence * 1100, operation(kind, state, phase, message), null);
     }
 
     static RolloutMemberView member(
@@ -128,7 +128,6 @@ final class ResponseFixtures {
                 started ? STARTED_AT : null,
                 ended ? ENDED_AT : null,
                 List.of(gates),
-                List.of(),
                 null,
                 null);
     }

@@ -125,7 +125,6 @@ final class RolloutCommandsTest extends CtlFixture {
                 STARTED_AT,
                 ENDED_AT,
                 List.of(PASSED_GATE, FAILED_GATE),
-                List.of("panic: \u001b[31m"),
                 null,
                 null);
         startAgent(json(rollout(
@@ -153,8 +152,6 @@ final class RolloutCommandsTest extends CtlFixture {
                 Note: etcd-5 joined.
                 Failed gates on etcd-2 (2f):
                   others-healthy  etcd-3 is unreachable.
-                Last lines of the etcd log on etcd-2 (2f):
-                  panic: \\u001b[31m
                 Next: to plan a rollout for the remaining members: etcd-agentctl rolling-restart --members 2f,3f \
                 --hook upgrade --failure-budget 1 --if-version-older-than 3.5.21 --dry-run
                 """, ctl("rollout").out());
@@ -180,7 +177,6 @@ final class RolloutCommandsTest extends CtlFixture {
                 "",
                 STARTED_AT,
                 ENDED_AT,
-                List.of(),
                 List.of(),
                 new DbSizeChange(40 << 20, bytesAfter),
                 null);

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutChangeRequest;
@@ -54,8 +55,11 @@ final class RestartHookIT {
         assertTrue(paused.message().contains("Hook 'reseed' failed: exit status 4"), paused.message());
         assertTrue(paused.message().contains(" is healthy again"), paused.message());
         String operationId = agent.client().operations().operations().get(0).id();
-        assertTrue(agent.follow(operationId).stream()
-                .anyMatch(event -> event.operation().message().equals("reseed: working")));
+        List<OperationEvent> events = agent.follow(operationId);
+        assertTrue(events.stream().anyMatch(event -> "reseed: working".equals(event.output())));
+        // Observers can read the view, and the rollout copies it to etcd.
+        assertTrue(
+                events.stream().noneMatch(event -> event.operation().toString().contains("working")));
         // The repaired hook verifies that etcd is down while it runs.
         Commands.writeScript(
                 hook, "curl -fsS -m 2 " + agent.endpoint() + "/health || touch '" + directory + "/was-down'");

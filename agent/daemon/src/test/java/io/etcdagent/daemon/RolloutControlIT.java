@@ -154,7 +154,8 @@ final class RolloutControlIT {
 
         RolloutMemberView failedMember = RolloutTracker.memberView(first, paused);
         assertEquals(RolloutMemberState.FAILED, failedMember.state());
-        assertTrue(failedMember.log().contains("error: no such flag: --nosuch"), failedMember.toString());
+        // Every client of etcd can read a rollout, so it must not quote etcd's log.
+        assertFalse(paused.toString().contains("--nosuch"), paused::toString);
         assertFalse(failedMember.gates().isEmpty());
         assertTrue(failedMember.gates().stream().noneMatch(GateView::passed), failedMember.toString());
         RolloutPause pause = paused.pause();
@@ -166,7 +167,7 @@ final class RolloutControlIT {
         last.client().resumeRollout(changeRequest("repaired"));
         RolloutView result = rollout.await(RolloutState.SUCCEEDED);
 
-        assertEquals(List.of(), RolloutTracker.memberView(first, result).log());
+        assertEquals(List.of(), RolloutTracker.memberView(first, result).gates());
         assertEquals(List.of(first.name(), first.name()), observer.stoppedMembers());
     }
 
@@ -189,7 +190,6 @@ final class RolloutControlIT {
 
         RolloutMemberView failedMember = RolloutTracker.memberView(first, paused);
         assertTrue(failedMember.message().contains("The agent was restarted and"), failedMember.message());
-        assertTrue(failedMember.log().contains("error: no such flag: --nosuch"), failedMember.toString());
         repair();
         last.client().resumeRollout(changeRequest("repaired"));
         rollout.await(RolloutState.SUCCEEDED);

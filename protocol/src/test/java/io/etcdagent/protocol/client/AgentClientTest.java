@@ -90,7 +90,7 @@ class AgentClientTest {
     }
 
     private static OperationEvent event(long sequence, Phase phase) {
-        return new OperationEvent(sequence, TIME, sequence * 1000, operation(phase));
+        return new OperationEvent(sequence, TIME, sequence * 1000, operation(phase), null);
     }
 
     private static OperationView operation(Phase phase) {

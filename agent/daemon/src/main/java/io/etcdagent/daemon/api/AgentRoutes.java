@@ -71,7 +71,7 @@ public final class AgentRoutes {
                 get(Routes.NODE, request -> agent.health().node()),
                 get(Routes.MEMBERS, request -> agent.health().members()),
                 get(Routes.GATES, request -> agent.health().gates()),
-                get(Routes.DIAGNOSIS, request -> agent.health().diagnosis()),
+                get(Routes.DIAGNOSIS, request -> LogAccess.filter(agent.health().diagnosis(), request.caller())),
                 get(Routes.ALARMS, request -> agent.locks().alarms()),
                 get(Routes.LOCK, request -> agent.locks().lock()),
                 mutating(
@@ -205,7 +205,7 @@ public final class AgentRoutes {
     private Response operationEvents(Request request) {
         String id = request.pathVariable("id");
         return new Response.Events<OperationEvent>(
-                subscriber -> agent.operations().followOperation(id, subscriber));
+                subscriber -> agent.operations().followOperation(id, LogAccess.filter(subscriber, request.caller())));
     }
 
     private Response startRollout(Request request) throws ApiException {

@@ -361,11 +361,9 @@ record Evidence(
     /** Met if peers expected a different member ID, which means that etcd may have run with another member's data. */
     ConditionResult peersExpectAnotherId() {
         return invocationLog().lines().stream()
-                .filter(line -> ID_MISMATCH.matcher(line).find())
-                .findFirst()
-                .map(line ->
-                        ConditionResult.met("Peers expected a different member ID: " + EtcdLog.truncate(line, 0, 0)))
-                .orElseGet(() -> ConditionResult.unmet("No peer expected a different member ID."));
+                        .anyMatch(line -> ID_MISMATCH.matcher(line).find())
+                ? ConditionResult.met("Peers expected a different member ID.")
+                : ConditionResult.unmet("No peer expected a different member ID.");
     }
 
     ConditionResult certificateInvalid() {

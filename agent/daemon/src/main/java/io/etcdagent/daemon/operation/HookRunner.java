@@ -90,7 +90,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
         }
     }
 
-    /** Publishes the output of a hook as progress events. The output is informational, so errors are only logged. */
+    /** Publishes the output of a hook as events. The output is informational, so errors are only logged. */
     private static final class OutputForwarder {
 
         private final OperationRun run;
@@ -106,9 +106,9 @@ public record HookRunner(Hooks hooks, Duration timeout) {
             try {
                 for (String line : hook.readNewLines()) {
                     if (lineCount < MAX_OUTPUT_LINES) {
-                        run.reportProgress(hook.name() + ": " + line);
+                        run.reportOutput(hook.name(), line);
                     } else if (lineCount == MAX_OUTPUT_LINES) {
-                        run.reportProgress(hook.name() + ": (output truncated after " + MAX_OUTPUT_LINES + " lines)");
+                        run.reportOutput(hook.name(), "(output truncated after " + MAX_OUTPUT_LINES + " lines)");
                     }
                     lineCount++;
                 }

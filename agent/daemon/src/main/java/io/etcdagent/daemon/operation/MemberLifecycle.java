@@ -136,7 +136,7 @@ public final class MemberLifecycle {
         if (!failedGates.isEmpty() && !StartGates.isMismatch(failedGates)) {
             Notice notice = Notice.of(label + " was " + action + " but is not healthy.")
                     .withDetails(priorFailures)
-                    .withDetails(diagnose())
+                    .withDetails(diagnose(run))
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
                     .withNext(NextStep.diagnose())
@@ -165,16 +165,14 @@ public final class MemberLifecycle {
                 result);
     }
 
-    /** Describes the most important diagnosis finding, if there is one. */
-    private List<String> diagnose() {
+    /** Describes the most important diagnosis finding, if there is one, and publishes its log line. */
+    private List<String> diagnose(OperationRun run) {
         List<FindingView> findings = localEtcd.diagnose(observer.observe()).findings();
         if (findings.isEmpty()) {
             return List.of();
         }
         FindingView finding = findings.get(0);
-        String diagnosis = "Diagnosis (" + finding.id() + "): " + finding.diagnosis();
-        return finding.evidence() == null
-                ? List.of(diagnosis)
-                : List.of(diagnosis, "etcd logged: " + finding.evidence());
+        Optional.ofNullable(finding.evidence()).ifPresent(line -> run.reportOutput("etcd", line));
+        return List.of("Diagnosis (" + finding.id() + "): " + finding.diagnosis());
     }
 }

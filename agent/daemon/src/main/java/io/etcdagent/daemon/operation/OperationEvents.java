@@ -156,6 +156,13 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         updateProgress(view.phase(), message, List.of());
     }
 
+    /** Publishes a line of output. The view does not change, because observers and etcd's clients can read it. */
+    synchronized void reportOutput(String source, String line) {
+        String output = source + ": " + line;
+        log.info("{} {}, {}", view.kind().wireName(), view.id(), output);
+        publish(output);
+    }
+
     /** Publishes an event immediately if the set of failing gates has changed, and otherwise every few seconds. */
     @Override
     public synchronized void reportWaiting(List<GateView> failedGates) {
@@ -208,12 +215,16 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     }
 
     private void publish() {
-        heartbeat.recordProgress();
         // Log and audit first: if the agent dies before notifying the subscribers, they are notified after its restart.
         logState();
+        publish(null);
+    }
+
+    private void publish(@Nullable String output) {
+        heartbeat.recordProgress();
         long elapsedMillis = previousElapsedMillis + (time.nanos() - startNanos) / 1_000_000;
         long sequence = events.isEmpty() ? 1 : latestSequence() + 1;
-        OperationEvent event = new OperationEvent(sequence, time.timestamp(), elapsedMillis, view);
+        OperationEvent event = new OperationEvent(sequence, time.timestamp(), elapsedMillis, view, output);
         events.add(event);
         if (events.size() > MAX_EVENTS) {
             events.removeFirst();

@@ -158,6 +158,16 @@ public final class OperationRun {
         events.reportProgress(message);
     }
 
+    /**
+     * Publishes a line that a hook or etcd has written. Such a line requires the role {@code inspect}, so it must not be
+     * part of a message.
+     *
+     * @param source the name of the hook or program
+     */
+    public void reportOutput(String source, String line) {
+        events.reportOutput(source, line);
+    }
+
     public RescueTimerRenewal timerRenewal() {
         return timerRenewal;
     }

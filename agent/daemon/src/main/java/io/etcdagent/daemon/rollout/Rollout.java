@@ -219,8 +219,7 @@ public record Rollout(
             if (finished || memberList.find(MemberId.parse(member.id())).isPresent()) {
                 members.add(member);
             } else {
-                members.add(withState(
-                        member, RolloutMemberState.SKIPPED, Notice.of("Removed from the cluster."), List.of(), now));
+                members.add(withState(member, RolloutMemberState.SKIPPED, Notice.of("Removed from the cluster."), now));
                 notes.add(label(member) + " was removed from the cluster and is skipped (detected at " + now + ").");
             }
         }
@@ -294,7 +293,7 @@ public record Rollout(
     private Rollout resume(Notice notice, String now) {
         List<RolloutMemberView> members = view.members().stream()
                 .map(member -> member.state() == RolloutMemberState.FAILED
-                        ? withState(member, RolloutMemberState.PENDING, Notice.of("Will be retried."), List.of(), now)
+                        ? withState(member, RolloutMemberState.PENDING, Notice.of("Will be retried."), now)
                         : member)
                 .toList();
         return withView(view.toBuilder()
@@ -339,36 +338,23 @@ public record Rollout(
         return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window);
     }
 
-    /**
-     * Returns a copy of the member in a new state.
-     *
-     * @param logTail the last lines of etcd's log if the member failed
-     */
-    static RolloutMemberView withState(
-            RolloutMemberView member, RolloutMemberState state, Notice notice, List<String> logTail, String now) {
+    /** Returns a copy of the member in a new state. */
+    static RolloutMemberView withState(RolloutMemberView member, RolloutMemberState state, Notice notice, String now) {
         Phase phase = Objects.requireNonNullElse(member.phase(), Phase.QUEUE);
-        return withState(member, state, new Progress(phase, notice, List.of(), member.dbSize()), logTail, now);
+        return withState(member, state, new Progress(phase, notice, List.of(), member.dbSize()), now);
     }
 
     /** Returns a copy of the member in a new state, with the progress of its operation. */
     static RolloutMemberView withState(
-            RolloutMemberView member,
-            RolloutMemberState state,
-            OperationView operation,
-            List<String> logTail,
-            String now) {
+            RolloutMemberView member, RolloutMemberState state, OperationView operation, String now) {
         Notice notice = Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message()));
         return withState(
-                member,
-                state,
-                new Progress(operation.phase(), notice, operation.gates(), operation.dbSize()),
-                logTail,
-                now);
+                member, state, new Progress(operation.phase(), notice, operation.gates(), operation.dbSize()), now);
     }
 
     /** Invariant: a pending or skipped member keeps nothing from a previous step. */
     private static RolloutMemberView withState(
-            RolloutMemberView member, RolloutMemberState state, Progress progress, List<String> logTail, String now) {
+            RolloutMemberView member, RolloutMemberState state, Progress progress, String now) {
         boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
         boolean finished = state != RolloutMemberState.PENDING && state != RolloutMemberState.RUNNING;
         return new RolloutMemberView(
@@ -380,7 +366,6 @@ public record Rollout(
                 started ? Objects.requireNonNullElse(member.startedAt(), now) : null,
                 finished ? now : null,
                 progress.gates(),
-                logTail,
                 started ? progress.dbSize() : null,
                 progress.notice());
     }

@@ -247,8 +247,7 @@ public final class RolloutPlanner {
                     ? Optional.empty()
                     : versionSkipReason(version(member, cluster), threshold.get());
             members.add(skipReason
-                    .map(reason ->
-                            Rollout.withState(view, RolloutMemberState.SKIPPED, Notice.of(reason), List.of(), now))
+                    .map(reason -> Rollout.withState(view, RolloutMemberState.SKIPPED, Notice.of(reason), now))
                     .orElse(view));
         }
         return Rollout.sortMembers(members, leader);

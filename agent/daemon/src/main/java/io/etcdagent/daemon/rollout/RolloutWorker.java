@@ -3,8 +3,6 @@ package io.etcdagent.daemon.rollout;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.PhaseRules;
-import io.etcdagent.daemon.diagnosis.EtcdLog;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -31,7 +29,6 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
 import java.time.ZonedDateTime;
 import java.time.format.DateTimeFormatter;
-import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -57,9 +54,6 @@ final class RolloutWorker {
             DateTimeFormatter.ofPattern("uuuu-MM-dd HH:mm VV", Locale.ROOT);
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(2);
-
-    /** Large enough to include the cause of a crash, which Go follows with about 200 lines of stack traces. */
-    private static final int MAX_LOG_LINES = 500;
 
     private final RolloutStore store;
     private final AgentRegistry registry;
@@ -205,8 +199,8 @@ final class RolloutWorker {
         }
         // Reset before the write, so that the previous operation is not mistaken for that of this step.
         operationId = null;
-        RolloutMemberView started = Rollout.withState(
-                localMember, RolloutMemberState.RUNNING, Notice.of("Starting."), List.of(), time.timestamp());
+        RolloutMemberView started =
+                Rollout.withState(localMember, RolloutMemberState.RUNNING, Notice.of("Starting."), time.timestamp());
         // The compare-and-swap lets only one agent start a step.
         Optional<Rollout> updated = store.write(rollout.withMember(started).withInvocationId(invocationId.get()));
         if (updated.isPresent()) {
@@ -307,10 +301,7 @@ final class RolloutWorker {
             case SUCCEEDED -> operation.skipped() ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
             case REFUSED, CANCELED, FAILED -> RolloutMemberState.FAILED;
         };
-        // etcd's log can explain a failure only if the operation affected etcd.
-        boolean affectedEtcd = PhaseRules.mayHaveAffectedEtcd(operation.kind(), operation.phase());
-        List<String> logTail = state == RolloutMemberState.FAILED && affectedEtcd ? readLogTail() : List.of();
-        report(rollout, Rollout.withState(localMember, state, operation, logTail, time.timestamp()));
+        report(rollout, Rollout.withState(localMember, state, operation, time.timestamp()));
     }
 
     /** Waits for the work that a previous agent process left pending, and fails the member on timeout. */
@@ -333,9 +324,7 @@ final class RolloutWorker {
         pendingWorkDeadline = null;
         Notice notice = blocker.asCauseOf(
                 "The agent was restarted and did not finish its pending work within " + timeout.toSeconds() + " s.");
-        report(
-                rollout,
-                Rollout.withState(localMember, RolloutMemberState.FAILED, notice, readLogTail(), time.timestamp()));
+        report(rollout, Rollout.withState(localMember, RolloutMemberState.FAILED, notice, time.timestamp()));
     }
 
     /**
@@ -427,17 +416,9 @@ final class RolloutWorker {
         }
     }
 
-    private List<String> readLogTail() {
-        try {
-            return new EtcdLog(localEtcd.unit().logTail(MAX_LOG_LINES), List.of()).tail();
-        } catch (UnitException e) {
-            return List.of();
-        }
-    }
-
     private void report(Rollout rollout, RolloutMemberView localMember, RolloutMemberState state, Notice notice)
             throws CoordinationException {
-        report(rollout, Rollout.withState(localMember, state, notice, List.of(), time.timestamp()));
+        report(rollout, Rollout.withState(localMember, state, notice, time.timestamp()));
     }
 
     /** Writes the state of the local member. A write that loses a race is repeated on the next poll. */

@@ -61,6 +61,7 @@ public final class Samples {
     static final AgentsView AGENTS =
             new AgentsView(List.of(new AgentView("7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME)));
     static final GatesReport GATES = new GatesReport("7c37f7dc10558fae", "etcd-1", false, List.of(FAILED_GATE));
+    static final String LOG_LINE = "panic: tocommit(61) is out of range";
     static final DiagnosisReport DIAGNOSIS = new DiagnosisReport(
             "7c37f7dc10558fae",
             "etcd-1",
@@ -70,13 +71,13 @@ public final class Samples {
             List.of(new FindingView(
                     "wiped",
                     "The data directory was wiped.",
-                    null,
+                    LOG_LINE,
                     List.of("The directory is empty."),
                     List.of("etcd-agentctl recover --dry-run"),
                     "Do not restart the member.",
                     RecoveryAdvice.RECOMMENDED)),
-            List.of(new RuledOutView("rolled-back", "tocommit", "There is no data.")),
-            List.of("panic"),
+            List.of(new RuledOutView("rolled-back", LOG_LINE, "There is no data.")),
+            List.of(LOG_LINE),
             List.of(),
             TIME);
     public static final String METRICS = "# HELP up Test metric.\n# TYPE up gauge\nup 1\n";
@@ -165,7 +166,7 @@ public final class Samples {
     }
 
     public static OperationEvent event(long sequence, String message) {
-        return new OperationEvent(sequence, TIME, sequence, operation(OperationState.RUNNING, message));
+        return new OperationEvent(sequence, TIME, sequence, operation(OperationState.RUNNING, message), null);
     }
 
     public static RolloutView rollout(RolloutState state) {
@@ -192,8 +193,8 @@ public final class Samples {
                 List.of(),
                 List.of(),
                 Stream.of(members)
-                        .map(member -> new RolloutMemberView(
-                                "1", "m1", member, null, "", null, null, List.of(), List.of(), null, null))
+                        .map(member ->
+                                new RolloutMemberView("1", "m1", member, null, "", null, null, List.of(), null, null))
                         .toList(),
                 revision,
                 null);

@@ -229,7 +229,11 @@ class AgentMetricsIT {
 
     private static OperationEvent finishedEvent() {
         return new OperationEvent(
-                1, "now", 10, Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, ""));
+                1,
+                "now",
+                10,
+                Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, ""),
+                null);
     }
 
     private static EtcdMetrics etcdMetrics(OptionalDouble proposalsFailed) {

@@ -60,8 +60,8 @@ final class RolloutFixture {
         RolloutMemberView member = rollout.member(id).orElseThrow();
         String startedAt = "2026-11-23T12:00:0" + second + "Z";
         RolloutMemberView started =
-                Rollout.withState(member, RolloutMemberState.RUNNING, Notice.of("Starting."), List.of(), startedAt);
+                Rollout.withState(member, RolloutMemberState.RUNNING, Notice.of("Starting."), startedAt);
         return rollout.withMember(
-                Rollout.withState(started, state, Notice.of("Status of " + member.name() + "."), List.of(), NOW));
+                Rollout.withState(started, state, Notice.of("Status of " + member.name() + "."), NOW));
     }
 }

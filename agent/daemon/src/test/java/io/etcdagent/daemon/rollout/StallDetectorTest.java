@@ -93,17 +93,7 @@ final class StallDetectorTest {
     void hostRebooting_usesRebootTimeout() {
         rollout = RolloutFixture.rollout("r1", 0, "reboot")
                 .withMember(new RolloutMemberView(
-                        M1.hex(),
-                        "m1",
-                        RolloutMemberState.RUNNING,
-                        Phase.HOOK,
-                        "",
-                        null,
-                        null,
-                        List.of(),
-                        List.of(),
-                        null,
-                        null));
+                        M1.hex(), "m1", RolloutMemberState.RUNNING, Phase.HOOK, "", null, null, List.of(), null, null));
         registerAgent(M1);
         poll();
         agents.clear();

@@ -499,8 +499,7 @@ final class MemberReplacement {
                 }
                 if (attempt == MAX_STAGING_STARTS
                         || data.staging().readMetadata().isPresent()) {
-                    throw new RetryLaterException(
-                            "The temporary etcd that copies the data has exited: " + instance.lastMessage());
+                    throw stagingFailure("The temporary etcd that copies the data has exited.", instance);
                 }
             }
             sleep(STAGING_RETRY_DELAY);
@@ -524,10 +523,11 @@ final class MemberReplacement {
                 deadline = newDeadline();
             }
             if (deadline.isExpired()) {
-                throw new RetryLaterException("No data has arrived from the leader for "
-                        + lifecycle.verifyTimeout().toSeconds()
-                        + " s. Check that the other members can reach this host's peer URL. Last log line: "
-                        + instance.lastMessage());
+                throw stagingFailure(
+                        "No data has arrived from the leader for "
+                                + lifecycle.verifyTimeout().toSeconds()
+                                + " s. Check that the other members can reach this host's peer URL.",
+                        instance);
             }
             if (nextProgressReport.isExpired()) {
                 run.reportProgress(FileSize.format(maxBytes - initialBytes) + " staged");
@@ -571,8 +571,8 @@ final class MemberReplacement {
             }
             if (deadline.isExpired()) {
                 throw new RetryLaterException(run.node().label() + " has made no progress for "
-                        + lifecycle.verifyTimeout().toSeconds() + " s: " + progress.message() + "."
-                        + lastLogLine().map(line -> " Last log line: " + line).orElse(""));
+                        + lifecycle.verifyTimeout().toSeconds() + " s: " + progress.message() + ". To read etcd's log: "
+                        + localEtcd.unit().manualCommands().log());
             }
             if (nextProgressReport.isExpired()) {
                 run.reportProgress(progress.message());
@@ -590,12 +590,10 @@ final class MemberReplacement {
         return voters == 1 ? Duration.ofMillis(run.checkpoint().settleMillis()) : Duration.ZERO;
     }
 
-    private Optional<String> lastLogLine() {
-        try {
-            return localEtcd.unit().logTail(1).stream().findFirst();
-        } catch (UnitException e) {
-            return Optional.empty();
-        }
+    private RetryLaterException stagingFailure(String message, StagingEtcd.Instance instance) throws IOException {
+        run.reportOutput("temporary etcd", instance.lastMessage());
+        return new RetryLaterException(
+                message + " To read etcd's last log line: journalctl -u etcd-agent | grep 'temporary etcd:'");
     }
 
     private void promote() throws RetryLaterException, InterruptedException {

@@ -1,0 +1,73 @@
+package io.etcdagent.daemon.api;
+
+import io.etcdagent.daemon.http.Caller;
+import io.etcdagent.daemon.http.Response.Subscriber;
+import io.etcdagent.daemon.http.Role;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.OperationEvent;
+import java.util.List;
+
+/**
+ * Withholds etcd's log and the output of hooks from callers without the role {@code inspect}. Both can contain keys and
+ * secrets. Only diagnoses and operation events carry them, and only in the fields that are replaced here.
+ */
+final class LogAccess {
+
+    static final String WITHHELD = "(withheld: logs and hook output require root or the role inspect)";
+
+    private LogAccess() {}
+
+    static DiagnosisReport filter(DiagnosisReport report, Caller caller) {
+        if (caller.role().includes(Role.INSPECT)) {
+            return report;
+        }
+        return new DiagnosisReport(
+                report.memberId(),
+                report.memberName(),
+                report.host(),
+                report.healthy(),
+                report.summary(),
+                report.findings().stream().map(LogAccess::withhold).toList(),
+                report.ruledOut().stream()
+                        .map(cause -> new RuledOutView(cause.id(), WITHHELD, cause.reason()))
+                        .toList(),
+                List.of(WITHHELD),
+                report.skippedChecks(),
+                report.checkedAt());
+    }
+
+    static Subscriber<? super OperationEvent> filter(Subscriber<? super OperationEvent> subscriber, Caller caller) {
+        if (caller.role().includes(Role.INSPECT)) {
+            return subscriber;
+        }
+        return new Subscriber<OperationEvent>() {
+            @Override
+            public void onNext(OperationEvent event) {
+                subscriber.onNext(new OperationEvent(
+                        event.sequence(),
+                        event.time(),
+                        event.elapsedMillis(),
+                        event.operation(),
+                        event.output() == null ? null : WITHHELD));
+            }
+
+            @Override
+            public void onComplete() {
+                subscriber.onComplete();
+            }
+        };
+    }
+
+    private static FindingView withhold(FindingView finding) {
+        return new FindingView(
+                finding.id(),
+                finding.diagnosis(),
+                finding.evidence() == null ? null : WITHHELD,
+                finding.reasons(),
+                finding.nextSteps(),
+                finding.avoid(),
+                finding.recovery());
+    }
+}
