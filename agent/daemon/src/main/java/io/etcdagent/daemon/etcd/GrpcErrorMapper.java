@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.EtcdException.Kind;
 import io.grpc.Status;
 import io.netty.channel.ConnectTimeoutException;
 import io.netty.handler.ssl.NotSslRecordException;
+import java.net.NoRouteToHostException;
 import java.net.URI;
 import java.net.UnknownHostException;
 import java.security.cert.CertPathBuilderException;
@@ -195,7 +196,12 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         if (cause instanceof ConnectTimeoutException) {
             return Optional.of("connection timed out");
         }
-        // Native socket errors and TLS alerts differ only in their messages.
+        if (cause instanceof NoRouteToHostException) {
+            // Netty's native transport creates this exception without a message.
+            return Optional.of("no route to host");
+        }
+
+        // Other native socket errors and TLS alerts differ only in their messages.
         String lowerCaseMessage = message.toLowerCase(Locale.ROOT);
         int alert = lowerCaseMessage.indexOf(TLS_ALERT);
         if (alert >= 0) {
@@ -208,7 +214,11 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         if (lowerCaseMessage.contains("connection refused")) {
             return Optional.of("connection refused");
         }
-        return lowerCaseMessage.contains("no route to host") || lowerCaseMessage.contains("network is unreachable")
+        if (lowerCaseMessage.contains("connection timed out")) {
+            return Optional.of("connection timed out");
+        }
+        return Stream.of("no route to host", "network is unreachable", "host is down")
+                        .anyMatch(lowerCaseMessage::contains)
                 ? Optional.of("no route to host")
                 : Optional.empty();
     }

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.EtcdException.Kind;
 import io.grpc.Status;
 import io.netty.handler.ssl.NotSslRecordException;
 import java.net.ConnectException;
+import java.net.NoRouteToHostException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.Optional;
@@ -90,6 +91,27 @@ class GrpcErrorMapperTest {
                 .withDescription("io exception")
                 .withCause(new ConnectException("finishConnect(..) failed: Connection refused: /127.0.0.1:2379"));
         assertEquals("connection refused (http://127.0.0.1:2379)", map(status).getMessage());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "'finishConnect(..) failed: Connection timed out: /127.0.0.1:2379', connection timed out",
+        "'connect(..) failed: Host is down: /127.0.0.1:2379', no route to host",
+        "'connect(..) failed: Network is unreachable: /127.0.0.1:2379', no route to host",
+    })
+    void map_nativeConnectError_reportsCause(String errorText, String cause) {
+        Status status = Status.UNAVAILABLE.withDescription("io exception").withCause(new ConnectException(errorText));
+
+        assertEquals(cause + " (http://127.0.0.1:2379)", map(status).getMessage());
+    }
+
+    @Test
+    void map_noRouteWithoutMessage_reportsCause() {
+        Status status = Status.UNAVAILABLE
+                .withDescription("io exception")
+                .withCause(new NoRouteToHostException("null: /127.0.0.1:2379"));
+
+        assertEquals("no route to host (http://127.0.0.1:2379)", map(status).getMessage());
     }
 
     /** A plaintext etcd just closes the connection on a TLS handshake, but other servers respond. */
