@@ -140,10 +140,11 @@ public final class UnitHistory {
      * The content of {@code invocations.json}.
      *
      * @param externalChange null if there is no recent change
+     * @param downSinceReboot whether the host has rebooted and etcd has not been started since
      */
     @Json
     public record PersistedHistory(
-            Invocation invocation, @Nullable ExternalChange externalChange) {}
+            Invocation invocation, @Nullable ExternalChange externalChange, boolean downSinceReboot) {}
 
     private final StateFile<PersistedHistory> file;
     private final NodeIdentity identity;
@@ -201,15 +202,28 @@ public final class UnitHistory {
         Optional<ExternalChangeKind> kind = lastHistory == null
                 ? Optional.empty()
                 : lastHistory.invocation().detectExternalChange(current, startPending, lastOperation);
+        if (lastHistory != null && lastHistory.downSinceReboot()) {
+            // The agent can be up before etcd. The first start after a reboot is not a restart.
+            kind = kind.map(
+                    detected -> detected == ExternalChangeKind.RESTARTED ? ExternalChangeKind.REBOOTED : detected);
+        }
         Optional<ExternalChange> change = kind.isPresent()
                 ? Optional.of(report(kind.get()))
                 : externalChange().filter(previous -> detectedAt(previous).isAfter(cutoff));
         startPending &= !current.running();
-        PersistedHistory history = new PersistedHistory(current, change.orElse(null));
+        PersistedHistory history = new PersistedHistory(current, change.orElse(null), isDownSinceReboot(current));
         if (!history.equals(lastHistory)) {
             lastHistory = history;
             file.write(history, "After a restart, the agent may report a spurious external change.");
         }
+    }
+
+    private boolean isDownSinceReboot(Invocation current) {
+        if (lastHistory == null || current.id() != null) {
+            return false;
+        }
+        return lastHistory.downSinceReboot()
+                || !lastHistory.invocation().bootId().equals(current.bootId());
     }
 
     /**

@@ -23,6 +23,8 @@ import java.time.Instant;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class UnitHistoryTest {
 
@@ -75,6 +77,25 @@ class UnitHistoryTest {
         UnitHistory rebooted = open();
         rebooted.update(active("C"));
         assertEquals(ExternalChangeKind.REBOOTED, kind(rebooted));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void update_agentUpBeforeEtcdAfterReboot_reportsReboot(boolean stopObservedAtShutdown) {
+        open().update(active("A"));
+        if (stopObservedAtShutdown) {
+            open().update(down(Optional.of("A")));
+        }
+        bootId = "boot 2";
+        open().update(down(Optional.empty()));
+        UnitHistory history = open();
+        history.update(down(Optional.empty()));
+
+        history.update(active("B"));
+        assertEquals(ExternalChangeKind.REBOOTED, kind(history));
+
+        history.update(active("C"));
+        assertEquals(ExternalChangeKind.RESTARTED, kind(history));
     }
 
     @Test
