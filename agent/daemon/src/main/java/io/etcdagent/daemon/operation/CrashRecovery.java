@@ -323,7 +323,7 @@ final class CrashRecovery {
         String name = replacement.kind().displayName() + " " + replacement.operationId();
         try {
             procedures.getResumable(replacement.kind()).cleanUp(replacement);
-            return new PendingWork.Cleanup(name + " had no effect and was cleaned up.");
+            return new PendingWork.Cleanup(Notice.of(name + " had no effect and was cleaned up."), /* done= */ true);
         } catch (CoordinationException | OperationStoreException e) {
             Notice notice = Notice.of(name + " had no effect but cannot be cleaned up yet: " + e.getMessage());
             // If a previous stop keeps the member down, the quorum may depend on it, so a start must be accepted.

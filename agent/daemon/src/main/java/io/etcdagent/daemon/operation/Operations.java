@@ -53,10 +53,10 @@ public final class Operations implements AutoCloseable {
 
     private static final int HISTORY_SIZE = 50;
 
-    /** How long requests wait for a starting agent to identify its member. Well below the client's 10 s timeout. */
-    private static final Duration STARTUP_TIMEOUT = Duration.ofSeconds(5);
+    /** How long requests wait for the agent to become ready. Well below the client's 10 s timeout. */
+    private static final Duration READY_TIMEOUT = Duration.ofSeconds(5);
 
-    private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(50);
+    private static final Duration READY_POLL_INTERVAL = Duration.ofMillis(50);
     private static final Duration IDLE_RECOVERY_INTERVAL = Duration.ofSeconds(15);
     private static final Duration ACTIVE_RECOVERY_INTERVAL = Duration.ofSeconds(1);
     private static final Duration PENDING_WORK_LOG_INTERVAL = Duration.ofMinutes(1);
@@ -93,7 +93,7 @@ public final class Operations implements AutoCloseable {
     private final Time time;
     private final Heartbeat heartbeat;
     private final CrashRecovery crashRecovery;
-    private final Deadline startupDeadline;
+
     private final Time.Signal wakeUp;
 
     // Guarded by "this".
@@ -103,6 +103,7 @@ public final class Operations implements AutoCloseable {
     private PendingWork pendingWork =
             new PendingWork.Cleanup("The agent has just started and is checking for unfinished operations.");
     private boolean pendingWorkChecked;
+    private Deadline readyDeadline;
     private boolean closed;
     private Time.@Nullable Worker worker;
 
@@ -144,7 +145,7 @@ public final class Operations implements AutoCloseable {
                 () -> readBootId(bootIdSource),
                 heartbeat,
                 time);
-        this.startupDeadline = time.after(STARTUP_TIMEOUT);
+        this.readyDeadline = time.after(READY_TIMEOUT);
         this.wakeUp = time.signal();
         for (OperationHistory.SavedOperation saved : history.read()) {
             OperationEvents events = new OperationEvents(saved.events(), heartbeat, time);
@@ -327,21 +328,26 @@ public final class Operations implements AutoCloseable {
         wakeUp.raise();
     }
 
-    /** Blocks during the first seconds after startup, until the agent knows its member and its pending work. */
+    /** Blocks during the first seconds after startup or a cleanup, until the agent knows its member and its pending work. */
     private void awaitReady() {
         try {
-            Poller.of(time, STARTUP_POLL_INTERVAL).await(startupDeadline, this::isReady);
+            Poller.of(time, READY_POLL_INTERVAL).await(time.after(READY_TIMEOUT), this::isDoneWaiting);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
 
-    private synchronized boolean isReady() {
+    private synchronized boolean isDoneWaiting() {
         // Maintenance is derived from the checkpoint, possibly before the first health check has identified the member.
         boolean memberUnknown = pendingWork instanceof PendingWork.MemberUnknown
                 || (pendingWork instanceof PendingWork.Maintenance
                         && localEtcd.node().isEmpty());
-        return closed || (pendingWorkChecked && !memberUnknown);
+        boolean ready = pendingWorkChecked && !memberUnknown && !isFinishedCleanup(pendingWork);
+        return ready || closed || readyDeadline.isExpired();
+    }
+
+    private static boolean isFinishedCleanup(PendingWork pending) {
+        return pending instanceof PendingWork.Cleanup cleanup && cleanup.done();
     }
 
     /**
@@ -610,6 +616,9 @@ public final class Operations implements AutoCloseable {
     private synchronized void setPendingWork(PendingWork pending) {
         pendingWork = pending;
         pendingWorkChecked = true;
+        if (isFinishedCleanup(pending)) {
+            readyDeadline = time.after(READY_TIMEOUT);
+        }
     }
 
     private Optional<OperationCheckpoint> findCommittedMembershipChange() {

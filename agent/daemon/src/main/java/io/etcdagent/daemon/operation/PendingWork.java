@@ -31,8 +31,18 @@ public sealed interface PendingWork {
         }
     }
 
-    /** An operation is being cleaned up, or its cleanup is blocked. No request is accepted. */
-    record Cleanup(Notice notice) implements PendingWork {
+    /**
+     * An operation is being cleaned up, or its cleanup is blocked. No request is accepted.
+     *
+     * @param done whether the cleanup has succeeded, so that requests only need to wait for the next pass of crash
+     *     recovery
+     */
+    record Cleanup(Notice notice, boolean done) implements PendingWork {
+
+        Cleanup(Notice notice) {
+            this(notice, false);
+        }
+
         Cleanup(String summary) {
             this(Notice.of(summary));
         }

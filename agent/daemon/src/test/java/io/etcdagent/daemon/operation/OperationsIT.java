@@ -194,6 +194,17 @@ class OperationsIT {
         }
     }
 
+    @Test
+    void checkAdmissible_rightAfterCleanup_waitsInsteadOfRefusing() throws Exception {
+        observationLatch.countDown();
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.SNAPSHOT, null, null));
+        try (Operations operations = startIdle(fixture.newEngine(unit, this::observe, store, new SystemTime()))) {
+            operations.checkAdmissible(request(OperationKind.RESTART));
+
+            assertEquals(new PendingWork.None(), operations.pendingWork());
+        }
+    }
+
     /** Starts an agent that crashed while removing the dead member. etcd is unreachable. */
     private Operations startWithInterruptedRecovery(Time time) {
         return startWithCheckpoint(OperationKind.RECOVER, Phase.REMOVE, time);
