@@ -465,6 +465,11 @@ public final class DataDirectory {
         return total;
     }
 
+    /** Returns the size of the database, including a snapshot that is being received. The preallocated WAL is excluded. */
+    public long databaseSizeInBytes() throws IOException {
+        return sizeInBytes(AtomicFile.requireParent(MemberFiles.databaseFile(directory)));
+    }
+
     private static long sizeInBytes(Path root) throws IOException {
         if (!Files.exists(root)) {
             return 0;

@@ -215,6 +215,14 @@ class DataDirectoryTest {
     }
 
     @Test
+    void databaseSizeInBytes_includesIncomingSnapshotButNotWal() throws IOException {
+        write(data.resolve("member/wal/0.tmp"), "preallocated segment");
+        write(data.resolve("member/snap/tmp1234"), "part");
+
+        assertEquals("old".length() + "part".length(), withDefaultWal().databaseSizeInBytes());
+    }
+
+    @Test
     void sizeInBytes_excludesStagedAndOldData() throws IOException {
         write(wal.resolve("0-0.wal"), "log");
         write(wal.resolve("removed-1/0-0.wal"), "older log");

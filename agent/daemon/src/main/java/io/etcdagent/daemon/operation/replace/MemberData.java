@@ -147,10 +147,21 @@ public class MemberData {
 
     /** Returns the current size of the data including the staged data, or 0 if it cannot be read. */
     public long sizeBytes() {
+        return measure(data -> data.sizeInBytes() + data.staging().sizeInBytes());
+    }
+
+    /** Returns how much of the database has been staged, in bytes, or 0 if that cannot be read. */
+    long stagedDatabaseBytes() {
+        return measure(data -> data.staging().databaseSizeInBytes());
+    }
+
+    private interface Measurement {
+        long bytesIn(DataDirectory data) throws IOException;
+    }
+
+    private long measure(Measurement measurement) {
         try {
-            return directory.isPresent()
-                    ? directory.get().sizeInBytes() + directory.get().staging().sizeInBytes()
-                    : 0;
+            return directory.isPresent() ? measurement.bytesIn(directory.get()) : 0;
         } catch (IOException | UncheckedIOException e) {
             // Files may disappear during the scan. The caller polls again shortly.
             log.debug("Cannot read the size of the data directory", e);

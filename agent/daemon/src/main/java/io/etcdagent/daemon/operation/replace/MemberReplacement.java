@@ -509,8 +509,7 @@ final class MemberReplacement {
     /** Returns false if etcd exits first. There is no overall timeout, because the time depends on the database size. */
     private boolean awaitReady(StagingEtcd.Instance instance)
             throws RetryLaterException, IOException, InterruptedException {
-        long initialBytes = memberData.sizeBytes();
-        long maxBytes = initialBytes;
+        long maxBytes = memberData.sizeBytes();
         Deadline nextProgressReport = run.time().after(PROGRESS_INTERVAL);
         Deadline deadline = newDeadline();
         while (!instance.isReady()) {
@@ -530,7 +529,7 @@ final class MemberReplacement {
                         instance);
             }
             if (nextProgressReport.isExpired()) {
-                run.reportProgress(FileSize.format(maxBytes - initialBytes) + " staged");
+                run.reportProgress(FileSize.format(memberData.stagedDatabaseBytes()) + " staged");
                 nextProgressReport = run.time().after(PROGRESS_INTERVAL);
             }
             sleep(POLL_INTERVAL);
