@@ -23,6 +23,7 @@ import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
@@ -33,6 +34,7 @@ import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -83,7 +85,8 @@ final class HealthCommands {
                 lines.add(tolerance.describe());
             }
             lines.addAll(detail ? formatAllChecks(report.checks()) : formatWarnings(unreportedChecks(report)));
-            lines.addAll(formatNextSteps(report.node(), report.disruption(), report.rollout()));
+            lines.addAll(formatNextSteps(
+                    diagnoseStep(report.node(), report.disruption()), report.disruption(), report.rollout()));
             return lines;
         }
     }
@@ -158,7 +161,7 @@ final class HealthCommands {
             if (warning != null && !warning.isEmpty()) {
                 lines.addAll(formatWarning(warning));
             }
-            lines.addAll(formatNextSteps(view.node(), disruption, view.rollout()));
+            lines.addAll(formatNextSteps(diagnoseStep(view.node(), view.disruption()), disruption, view.rollout()));
             return lines;
         }
 
@@ -311,15 +314,24 @@ final class HealthCommands {
         return unit.mainPid() == 0 ? "" : ", pid " + unit.mainPid();
     }
 
+    /** Suggests a diagnosis for an unhealthy node, unless its member is down because it was stopped for maintenance. */
+    private static Optional<NextStep> diagnoseStep(NodeHealth node, @Nullable DisruptionView disruption) {
+        boolean stoppedForMaintenance = disruption != null
+                && disruption.kind() == OperationKind.STOP
+                && disruption.memberId().equals(node.memberId())
+                && node.unit().isDown();
+        return node.verdict() == Verdict.HEALTHY || node.stale() || stoppedForMaintenance
+                ? Optional.empty()
+                : Optional.of(new NextStep("On " + node.host() + ", run", "etcd-agentctl diagnose"));
+    }
+
     private static List<String> formatNextSteps(
-            NodeHealth node, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
+            Optional<NextStep> diagnoseStep, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
         List<NextStep> steps = new ArrayList<>();
         if (disruption != null) {
             steps.addAll(LockCommands.releaseSteps(disruption));
         }
-        if (node.verdict() != Verdict.HEALTHY && !node.stale()) {
-            steps.add(new NextStep("On " + node.host() + ", run", "etcd-agentctl diagnose"));
-        }
+        diagnoseStep.ifPresent(steps::add);
         if (rollout != null) {
             steps.add(new NextStep("To see the rollout", "etcd-agentctl rollout"));
         }

@@ -276,7 +276,9 @@ public final class HealthReporter {
         reasons.addAll(clusterWideFindings(view));
         unitProblem(observation).ifPresent(reasons::add);
         List<String> localProblems = localMemberProblems(view);
-        reasons.addAll(localProblems);
+        if (!isUnavailableBecauseUnitIsDown(observation)) {
+            reasons.addAll(localProblems);
+        }
         reasons.addAll(additional.node());
         if (view.isListStale()) {
             reasons.add(describeListAge(view));
@@ -294,6 +296,17 @@ public final class HealthReporter {
                 isStale(age),
                 node.agentVersion(),
                 observation.externalChange().orElse(null));
+    }
+
+    /** Returns whether the state of the unit fully explains the local member's problems. */
+    private static boolean isUnavailableBecauseUnitIsDown(HealthObservation observation) {
+        ClusterView view = observation.cluster();
+        Member member = view.localMember().orElse(null);
+        return member != null
+                && observation.unit().map(UnitState::isDown).orElse(false)
+                && view.status(member.id()).isEmpty()
+                && view.clusterMismatch().isEmpty()
+                && !view.rolledBackMembers().containsKey(member.id());
     }
 
     private Optional<String> unitProblem(HealthObservation observation) {
