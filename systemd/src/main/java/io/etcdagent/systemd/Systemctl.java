@@ -109,7 +109,7 @@ public final class Systemctl {
                 "Interactive authentication required|Access denied|Permission denied|Not authorized",
                 "user %3$s is not authorized to %1$s %2$s. Check that polkit is running (systemctl status polkit) and"
                         + " regenerate the polkit rule (/usr/lib/etcd-agent/etcd-agent-adapt)"),
-        MASKED("is masked", "cannot %1$s %2$s: the unit is masked. To unmask it, run 'systemctl unmask %2$s'"),
+        MASKED("is masked", "cannot %1$s %2$s: the unit is masked. To unmask it, run: systemctl unmask '%2$s'"),
         NOT_FOUND(
                 "not found|not loaded",
                 "cannot %1$s %2$s: unit not found. To list all units, run 'systemctl list-units --all'"),

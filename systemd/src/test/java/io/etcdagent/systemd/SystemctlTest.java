@@ -84,7 +84,7 @@ class SystemctlTest {
                 "Failed to stop etcd.service: Access denied                        | is not authorized to stop",
                 "Failed to start etcd.service: Unit etcd.service not found.        | etcd.service: unit not found",
                 "Failed to stop etcd.service: Unit etcd.service not loaded.        | etcd.service: unit not found",
-                "Failed to start etcd.service: Unit etcd.service is masked.        | systemctl unmask etcd.service",
+                "Failed to start etcd.service: Unit etcd.service is masked.        | systemctl unmask 'etcd.service'",
                 "System has not been booted with systemd as init system (PID 1).   | systemd is not running",
                 "Failed to connect to bus: Permission denied                       | systemd is not running",
                 "Job for etcd.service canceled.                                    | systemctl stop etcd.service failed",

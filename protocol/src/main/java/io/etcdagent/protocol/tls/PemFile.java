@@ -1,5 +1,6 @@
 package io.etcdagent.protocol.tls;
 
+import io.etcdagent.protocol.ShellWords;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -49,7 +50,7 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
 
     /** Creates an instance with the default message for permission failures. */
     public PemFile(Path path) {
-        this(path, file -> "permission denied. Check: ls -l " + file);
+        this(path, file -> "permission denied. Check: ls -l " + ShellWords.quote(file));
     }
 
     /** Returns the certificates in the file. The list is never empty. */

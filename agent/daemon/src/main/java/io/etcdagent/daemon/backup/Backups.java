@@ -35,6 +35,7 @@ import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.DateTimeException;
@@ -436,7 +437,8 @@ public final class Backups implements AutoCloseable {
                 .map(highest -> "The cluster may have lost data: the new backup has revision " + backup.revision()
                         + ", but " + highest.file() + " has revision " + highest.revision()
                         + ". Backups with a higher revision are kept (" + higherRevisions.size()
-                        + "). To preview a restore, run: etcd-agentctl rebuild --dry-run --backup " + highest.name());
+                        + "). To preview a restore, run: etcd-agentctl rebuild --dry-run --backup "
+                        + ShellWords.quote(highest.name()));
     }
 
     /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -315,7 +316,8 @@ public final class OtherClusters implements AutoCloseable {
 
     /** Returns the command that rejoins a node whose etcd serves a cluster being discarded. Its data is moved aside. */
     static String rejoinCommand(String unit) {
-        return "systemctl stop " + unit + "; " + JOIN_COMMAND + " --override data-unusable --reason 'two clusters'";
+        return "systemctl stop " + ShellWords.quote(unit) + "; " + JOIN_COMMAND
+                + " --override data-unusable --reason 'two clusters'";
     }
 
     /** A description of the other live clusters, and the remedy. */

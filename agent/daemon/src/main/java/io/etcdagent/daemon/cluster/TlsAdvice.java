@@ -2,6 +2,7 @@ package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.TlsFailure;
+import io.etcdagent.protocol.ShellWords;
 import java.util.Comparator;
 import java.util.Map;
 import java.util.Optional;
@@ -66,7 +67,7 @@ public record TlsAdvice(TlsFailure failure, String cause) {
             case SERVER_INVALID ->
                 "Reissue the certificate with all names and addresses of the member. etcd reloads it without a restart";
             case STALE_CA ->
-                "If a short outage is acceptable, run 'systemctl restart " + unit
+                "If a short outage is acceptable, run 'systemctl restart " + ShellWords.quote(unit)
                         + "' on all affected hosts at the same time. Otherwise, restore the previous CA, certificates and keys. "
                         + CA_ROTATION_STEPS;
             case NOT_TLS -> "Compare the listen and advertise URLs: etcd-agent --check-config";

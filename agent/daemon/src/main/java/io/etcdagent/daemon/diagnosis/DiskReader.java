@@ -162,7 +162,8 @@ public final class DiskReader {
         WalSummary summary = WalSummary.of(memberFiles, locks, () -> {
             if (deadline.isExpired()) {
                 throw new IOException("timed out after " + READ_TIMEOUT.toSeconds()
-                        + " s. To read all of it: etcd-agentctl wal summary --dir " + memberFiles.wal());
+                        + " s. To read all of it: etcd-agentctl wal summary --dir "
+                        + ShellWords.quote(memberFiles.wal()));
             }
         });
         if (!fingerprints(memberFiles).equals(files)) {

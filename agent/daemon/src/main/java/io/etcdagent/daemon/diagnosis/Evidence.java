@@ -162,6 +162,7 @@ record Evidence(
         Path data = disk.map(DiskEvidence::directory).orElse(Path.of("DATA_DIR"));
         return template.replace("{member}", localLabel())
                 .replace("{unit}", node.unitName())
+                .replace("{quoted-unit}", ShellWords.quote(node.unitName()))
                 .replace("{data}", ShellWords.quote(data))
                 .replace("{database}", ShellWords.quote(MemberFiles.databaseFile(data)))
                 .replace("{etcdctl}", NextSteps.etcdctl(this))

@@ -69,13 +69,13 @@ final class FailureCatalog {
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
-                    .nextStep("Find out why it was masked, then run: systemctl unmask {unit}")
+                    .nextStep("Find out why it was masked, then run: systemctl unmask {quoted-unit}")
                     .suggestStart()
                     .build("Do not unmask the unit while its data is under maintenance.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
                     .describe("systemd cannot find or load {unit}.")
-                    .nextStep("Check the unit: systemctl status {unit}")
+                    .nextStep("Check the unit: systemctl status {quoted-unit}")
                     .nextStep(
                             "If etcd runs in another unit, set ETCD_AGENT_UNIT in /etc/default/etcd-agent and restart etcd-agent.")
                     .build("Do not start etcd outside its unit.", NOT_RECOMMENDED),
@@ -98,7 +98,8 @@ final class FailureCatalog {
             failure(DiagnosisId.UNIT_SETUP_FAILED, FATAL)
                     .provenBy(Evidence::unitSetupFailed)
                     .describe("systemd could not execute etcd, so etcd has logged nothing.")
-                    .nextStep("Correct the setting, or create the missing path, user or group: systemctl cat {unit}")
+                    .nextStep(
+                            "Correct the setting, or create the missing path, user or group: systemctl cat {quoted-unit}")
                     .nextStep("Reload the unit: systemctl daemon-reload")
                     .suggestStart()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
@@ -240,7 +241,7 @@ final class FailureCatalog {
                     .explain(
                             "The owner, the mode or a security module denies access. Files copied by root are owned by root.")
                     .nextStep(
-                            "Compare the owner with the unit's user: ls -lnR {data} | head -30; systemctl show -p User {unit}")
+                            "Compare the owner with the unit's user: ls -lnR {data} | head -30; systemctl show -p User {quoted-unit}")
                     .nextStep("Change the owner to etcd's user with chown -R.")
                     .suggestStart()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
@@ -499,7 +500,7 @@ final class FailureCatalog {
                     .nextStep("Check the clock: date -u")
                     .nextStep("Renew the certificate. etcd loads it for new connections without a restart.")
                     .nextStep(
-                            "If the CA has expired, replace all files, then run on all hosts at once: systemctl restart {unit}")
+                            "If the CA has expired, replace all files, then run on all hosts at once: systemctl restart {quoted-unit}")
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AUTHORITY, BLOCKING)
                     .logPatterns("certificate signed by unknown authority", "tls: unknown certificate authority")

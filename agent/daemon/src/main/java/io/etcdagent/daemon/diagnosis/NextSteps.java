@@ -51,7 +51,7 @@ final class NextSteps {
         return evidence.previouslyJoined().isMet()
                 ? "Check again: etcd-agentctl diagnose"
                 : "{data} contains no data. If this host was a member, replace it with '" + RECOVER
-                        + "'. If it is new, add it to a cluster with 'etcd-agentctl join ENDPOINT'. Only if you intend to create a new cluster: systemctl start --no-block {unit}";
+                        + "'. If it is new, add it to a cluster with 'etcd-agentctl join ENDPOINT'. Only if you intend to create a new cluster: systemctl start --no-block {quoted-unit}";
     }
 
     /**
@@ -63,7 +63,7 @@ final class NextSteps {
                 evidence.cluster().servingVoters().stream().map(Member::name).collect(Collectors.joining(", "));
         List<String> steps = new ArrayList<>(List.of(
                 "This member has writes that the cluster lacks. To keep them and lose the cluster's later writes, run on "
-                        + servingNames + ": systemctl stop {unit}",
+                        + servingNames + ": systemctl stop {quoted-unit}",
                 "Once those members are stopped, run on this host: etcd-agentctl rebuild",
                 "To discard this member's writes instead, follow the remaining steps."));
         steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes discarded'"));

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.storage.ReadAccess;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.SystemdUnit;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
 import io.etcdagent.systemd.Systemctl;
@@ -72,7 +73,8 @@ public final class EtcdDiscovery {
         if (service.loadState().equals("masked")) {
             return unknownMember(
                     unit + " is masked, so it cannot be started and its settings cannot be read",
-                    "Set ETCD_AGENT_ENDPOINT in /etc/default/etcd-agent, or run: systemctl unmask " + unit);
+                    "Set ETCD_AGENT_ENDPOINT in /etc/default/etcd-agent, or run: systemctl unmask "
+                            + ShellWords.quote(unit.value()));
         }
         if (service.loadState().equals("not-found") || service.command().isEmpty()) {
             return unknownMember(

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd;
 
 import io.etcdagent.daemon.storage.ReadAccess;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
@@ -30,7 +31,7 @@ public record EtcdLogin(String user, Path passwordFile) {
         try {
             if (Files.getPosixFilePermissions(passwordFile).contains(PosixFilePermission.OTHERS_READ)) {
                 throw new IOException(passwordFile + ": the password of etcd user " + user
-                        + " must not be world-readable. Run 'chmod o-rwx " + passwordFile + "'");
+                        + " must not be world-readable. Run 'chmod o-rwx " + ShellWords.quote(passwordFile) + "'");
             }
             String password = Files.readString(passwordFile).lines().findFirst().orElse("");
             if (password.isEmpty()) {

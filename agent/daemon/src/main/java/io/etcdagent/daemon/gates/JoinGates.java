@@ -29,6 +29,7 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
@@ -123,7 +124,7 @@ public final class JoinGates {
         private NextStep replaceStep(String purpose, Member member) {
             return new NextStep(
                     purpose,
-                    "etcd-agentctl join " + endpoint + " --replace "
+                    "etcd-agentctl join " + ShellWords.quote(endpoint.toString()) + " --replace "
                             + member.id().hex());
         }
     }
@@ -197,7 +198,9 @@ public final class JoinGates {
                 GateId.CLUSTER_REACHABLE,
                 endpoint + " belongs to cluster " + actualId.hex() + ", not to the confirmed cluster " + expectedId
                         + ".",
-                new NextStep("To see that cluster", "etcd-agentctl join " + endpoint + " --dry-run"));
+                new NextStep(
+                        "To see that cluster",
+                        "etcd-agentctl join " + ShellWords.quote(endpoint.toString()) + " --dry-run"));
     }
 
     /** Returns the failed gate for a host whose member serves a cluster together with other members. */
@@ -328,7 +331,8 @@ public final class JoinGates {
                     new NextStep(
                             "To replace it anyway, first run on its host",
                             "systemctl disable --now "
-                                    + context.host().manualCommands().unit()));
+                                    + ShellWords.quote(
+                                            context.host().manualCommands().unit())));
         }
         return pass(member.label() + " is removed before the new member is added.");
     }

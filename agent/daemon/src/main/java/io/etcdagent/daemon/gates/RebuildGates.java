@@ -20,6 +20,7 @@ import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.ShellWords;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -181,7 +182,7 @@ public final class RebuildGates {
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
         String runningHosts =
                 runningPeers.isEmpty() ? "this host" : GateMessages.joinWithAnd(runningPeers, Peer::label);
-        String stopCommand = "systemctl stop " + unit;
+        String stopCommand = "systemctl stop " + ShellWords.quote(unit);
         List<Member> servingVoters = cluster.servingVoters();
         if (!servingVoters.isEmpty()) {
             return fail(
@@ -281,7 +282,8 @@ public final class RebuildGates {
                 "Committed writes in the WAL that are missing from the database: " + backlog.committed() + ".";
         NextStep start = new NextStep(
                 "To apply them, start etcd before you retry",
-                "systemctl start --no-block " + context.manualCommands().unit());
+                "systemctl start --no-block "
+                        + ShellWords.quote(context.manualCommands().unit()));
         UnitState unit = context.observation().unit().orElse(null);
         boolean stopped =
                 !context.local().aliveVoter() && unit != null && unit.activeState() == UnitState.ActiveState.INACTIVE;

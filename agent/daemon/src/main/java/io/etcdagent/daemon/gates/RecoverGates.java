@@ -335,7 +335,7 @@ public final class RecoverGates {
                         + ShellWords.quote(peerUrls)));
         steps.add(new NextStep(
                 "Configure etcd with the printed ETCD_INITIAL_* values, move 'member' out of its data directory, then run",
-                "systemctl start --no-block " + commands.unit()));
+                "systemctl start --no-block " + ShellWords.quote(commands.unit())));
         steps.add(new NextStep(
                 "Once it has caught up, promote it by the ID that was printed", "etcdctl member promote ID"));
         return steps.toArray(NextStep[]::new);

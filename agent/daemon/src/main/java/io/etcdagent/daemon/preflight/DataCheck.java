@@ -15,6 +15,7 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.WalRecord;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -119,8 +120,8 @@ final class DataCheck {
 
     private static String barrierRemedy(DataDirectory data, String unit, ClusterView cluster) {
         if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER)) {
-            return "Retire this host with 'systemctl disable --now " + unit + "', or rejoin the cluster: "
-                    + MemberAdvice.joinCommand(cluster.servingVoters());
+            return "Retire this host with 'systemctl disable --now " + ShellWords.quote(unit)
+                    + "', or rejoin the cluster: " + MemberAdvice.joinCommand(cluster.servingVoters());
         }
         boolean hasPeers = members(cluster)
                 .anyMatch(member -> !member.id().equals(cluster.localId().orElse(null)));
@@ -196,7 +197,8 @@ final class DataCheck {
                 CHECK_PATH_REMEDY
                         + (nextStart.isComplete()
                                 ? ""
-                                : " (if the data was moved: systemctl start " + nextStart.unit() + ")")
+                                : " (if the data was moved: systemctl start " + ShellWords.quote(nextStart.unit())
+                                        + ")")
                         + ". " + replaceAdvice(nextStart, cluster));
     }
 
@@ -204,7 +206,7 @@ final class DataCheck {
     private static String replaceAdvice(NextStart nextStart, ClusterView cluster) {
         if (cluster.members().isEmpty()) {
             return "To add this host to an existing cluster, run 'etcd-agentctl join ENDPOINT'. If the cluster's data is lost, run 'etcd-agentctl rebuild --backup FILE'. Only if you intend to create a new cluster: systemctl start "
-                    + nextStart.unit();
+                    + ShellWords.quote(nextStart.unit());
         }
         if (nextStart.runningSettings().isPresent()
                 && cluster.members().get().voters().size() == 1) {
@@ -236,7 +238,8 @@ final class DataCheck {
                     "The data in " + directory + " belongs to cluster " + clusterId.hex()
                             + ", but this node belongs to cluster " + expectedClusterId.hex() + ".",
                     "Restore this member's data. If all members were restored from the same snapshot, run 'systemctl start --no-block "
-                            + nextStart.unit() + "' on each host. " + replaceAdvice(nextStart, cluster)));
+                            + ShellWords.quote(nextStart.unit()) + "' on each host. "
+                            + replaceAdvice(nextStart, cluster)));
         }
         List<URI> urls =
                 nextStart.settings().urls("initial-advertise-peer-urls").value();

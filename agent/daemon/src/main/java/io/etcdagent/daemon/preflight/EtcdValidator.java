@@ -9,6 +9,7 @@ import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.unit.ProcessLauncher;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -315,7 +316,8 @@ final class EtcdValidator {
         String location = nextStart
                 .configFile()
                 .map(file -> file.path().toString())
-                .orElse("the unit or its environment file. To show the unit, run: systemctl cat " + nextStart.unit());
+                .orElse("the unit or its environment file. To show the unit, run: systemctl cat "
+                        + ShellWords.quote(nextStart.unit()));
         return List.of(new PreflightFinding(
                 Kind.SETTINGS_REJECTED,
                 reason.isEmpty()

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;
@@ -139,7 +140,7 @@ public final class HostPreflight implements Preflight {
                                     Kind.SETTINGS_REJECTED,
                                     error.message() + ".",
                                     "Correct the file or the setting that refers to it: systemctl cat "
-                                            + nextStart.unit())
+                                            + ShellWords.quote(nextStart.unit()))
                             : notChecked(error.message()));
         }
         nextStart.unreadableFiles().forEach(problem -> findings.add(notChecked(problem.message())));

@@ -47,6 +47,11 @@ public interface EtcdUnit {
         return List.of();
     }
 
+    /** Returns whether the unit must be enabled before it starts at boot. */
+    default boolean isDisabled() throws UnitException {
+        return false;
+    }
+
     /** Returns the timer that starts etcd if the agent dies. */
     RescueTimer rescueTimer();
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.unit;
 
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
@@ -47,7 +48,8 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
             }
             return Files.isRegularFile(file) && (mode(file) & EXECUTABLE) != 0
                     ? Optional.empty()
-                    : Optional.of(file + " is not an executable file. For a script, run 'chmod 755 " + file + "'");
+                    : Optional.of(file + " is not an executable file. For a script, run 'chmod 755 "
+                            + ShellWords.quote(file) + "'");
         } catch (NoSuchFileException e) {
             return Optional.of("Hook not found: " + file);
         } catch (AccessDeniedException e) {
@@ -61,11 +63,11 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
         Object owner = Files.getAttribute(path, "unix:uid");
         if (!allowedOwners.contains(owner)) {
             return Optional.of(path + " is owned by UID " + owner
-                    + " instead of root. Review its contents, then run 'chown root " + path + "'");
+                    + " instead of root. Review its contents, then run 'chown root " + ShellWords.quote(path) + "'");
         }
         if ((mode(path) & GROUP_OR_WORLD_WRITABLE) != 0) {
-            return Optional.of(
-                    path + " is group- or world-writable. Review its contents, then run 'chmod go-w " + path + "'");
+            return Optional.of(path + " is group- or world-writable. Review its contents, then run 'chmod go-w "
+                    + ShellWords.quote(path) + "'");
         }
         return Optional.empty();
     }

@@ -1,9 +1,11 @@
 package io.etcdagent.daemon.unit;
 
+import io.etcdagent.protocol.ShellWords;
+
 /**
  * The commands that messages suggest for managing etcd without the agent.
  *
- * @param unit the unit name
+ * @param unit the unit name, which is not shell-quoted
  * @param status shows the state of the unit
  * @param log shows the last lines of etcd's log
  * @param settings shows the unit's configuration
@@ -14,12 +16,13 @@ public record ManualCommands(String unit, String status, String log, String sett
 
     /** Returns the commands for a systemd service. */
     public static ManualCommands systemd(String unit) {
+        String argument = ShellWords.quote(unit);
         return new ManualCommands(
                 unit,
-                "systemctl status " + unit,
-                "journalctl -u " + unit + " -n 50",
-                "systemctl cat " + unit,
-                "systemctl start " + unit,
-                "systemctl stop " + unit);
+                "systemctl status " + argument,
+                "journalctl -u " + argument + " -n 50",
+                "systemctl cat " + argument,
+                "systemctl start " + argument,
+                "systemctl stop " + argument);
     }
 }

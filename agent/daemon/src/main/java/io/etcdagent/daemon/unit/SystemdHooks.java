@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.unit;
 
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.Journalctl;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
@@ -109,7 +110,7 @@ public final class SystemdHooks implements Hooks {
             if (isReboot && !isEtcdEnabled()) {
                 // The rescue timer does not survive a reboot.
                 return Optional.of(etcdUnit + " is not enabled, so only the agent would start it after the reboot."
-                        + " Run 'systemctl enable " + etcdUnit + "'");
+                        + " Run 'systemctl enable " + ShellWords.quote(etcdUnit.value()) + "'");
             }
         } catch (SystemdException e) {
             return Optional.of("Cannot determine whether systemd can run the hook: " + e.getMessage());

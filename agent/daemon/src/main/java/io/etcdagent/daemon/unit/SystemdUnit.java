@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.unit;
 
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.Journalctl;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.Systemctl;
@@ -16,6 +17,7 @@ import java.time.format.DateTimeParseException;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -50,6 +52,10 @@ public final class SystemdUnit implements EtcdUnit {
     /** Matches the systemd job status messages, which are not prefixed with the unit name. */
     private static final Pattern SYSTEMD_MESSAGE_PATTERN =
             Pattern.compile("(?:Starting|Started|Stopped|Stopping|Failed to start) .*\\.");
+
+    /** The values of UnitFileState that {@code systemctl enable} changes to "enabled" (systemctl(1), is-enabled). */
+    private static final Set<String> DISABLED_STATES =
+            Set.of("disabled", "enabled-runtime", "linked", "linked-runtime");
 
     private final UnitName unit;
     private final Systemctl systemctl;
@@ -118,6 +124,12 @@ public final class SystemdUnit implements EtcdUnit {
                 intProperty(properties, "NRestarts"));
     }
 
+    @Override
+    public boolean isDisabled() throws UnitException {
+        ServiceProperties properties = ServiceProperties.read(systemctl, unit, List.of("UnitFileState"));
+        return DISABLED_STATES.contains(properties.get("UnitFileState"));
+    }
+
     private void requireLoaded(String loadState) throws UnitException {
         switch (loadState) {
             case "loaded" -> {}
@@ -129,11 +141,13 @@ public final class SystemdUnit implements EtcdUnit {
             case "masked" ->
                 throw new UnitException(
                         UnitException.Kind.MASKED,
-                        unit + " is masked. To unmask it, run 'systemctl unmask " + unit + "'");
+                        unit + " is masked. To unmask it, run 'systemctl unmask " + ShellWords.quote(unit.value())
+                                + "'");
             default ->
                 throw new UnitException(
                         UnitException.Kind.LOAD_FAILED,
-                        "systemd could not load " + unit + " (" + loadState + "). See 'systemctl status " + unit + "'");
+                        "systemd could not load " + unit + " (" + loadState + "). See 'systemctl status "
+                                + ShellWords.quote(unit.value()) + "'");
         }
     }
 

@@ -111,6 +111,14 @@ class SystemdUnitTest {
         return unit().state();
     }
 
+    @ParameterizedTest
+    @CsvSource({"enabled, false", "generated, false", "disabled, true", "enabled-runtime, true"})
+    void isDisabled_followsUnitFileState(String unitFileState, boolean disabled) throws Exception {
+        systemd.setProperties(Map.of("UnitFileState", unitFileState));
+
+        assertEquals(disabled, unit().isDisabled());
+    }
+
     @Test
     void state_running_isActive() throws Exception {
         assertEquals(

@@ -303,7 +303,7 @@ public final class BoltFile implements Closeable {
                         .toByteArray());
         if (header.equals(SQLITE_HEADER)) {
             throw new IOException(path + " is a SQLite database, not an etcd database. k3s uses SQLite"
-                    + " unless it runs with --cluster-init. To read it: sqlite3 " + path + " .tables");
+                    + " unless it runs with --cluster-init. Read it with sqlite3.");
         }
         for (Map.Entry<String, String> format : DECOMPRESSORS.entrySet()) {
             if (header.startsWith(format.getKey())) {

@@ -30,6 +30,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.ShellWords;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -420,7 +421,9 @@ final class NospaceOperation extends Operation {
                         + " (quota-backend-bytes) in etcd's settings on every host.")
                 .withNext(
                         "After raising the quota, run on one host at a time",
-                        "systemctl restart " + localEtcd.unit().name())
+                        "systemctl restart "
+                                + ShellWords.quote(
+                                        localEtcd.unit().manualCommands().unit()))
                 .withNext("After each restart, wait until all members are healthy", "etcd-agentctl members")
                 .withNext(RETRY);
     }

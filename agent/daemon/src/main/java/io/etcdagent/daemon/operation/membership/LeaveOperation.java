@@ -25,6 +25,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -147,7 +148,10 @@ final class LeaveOperation extends MembershipOperation {
                 .withDetails(oldData.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList())
-                .withNext("To retire this host", "systemctl disable --now " + unit.name())
+                .withNext(
+                        "To retire this host",
+                        "systemctl disable --now "
+                                + ShellWords.quote(unit.manualCommands().unit()))
                 .withNext("To rejoin the cluster", MemberAdvice.joinCommand(remainingCluster.servingVoters()));
         return run.finish(
                 "deleting the member's keys and the disruption record",
@@ -199,7 +203,11 @@ final class LeaveOperation extends MembershipOperation {
             List<GateView> results = new ArrayList<>();
             if (!cluster.confirmsAbsenceOf(member)) {
                 RemovalContext context = new RemovalContext(
-                        cluster, member.hex(), lock, record, localEtcd.unit().name());
+                        cluster,
+                        member.hex(),
+                        lock,
+                        record,
+                        localEtcd.unit().manualCommands().unit());
                 results.addAll(Gate.check(RemovalGates.LEAVE, context, overrides));
             }
             results.addAll(checkLocalHost(observation));

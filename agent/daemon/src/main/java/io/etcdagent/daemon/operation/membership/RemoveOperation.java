@@ -123,7 +123,7 @@ final class RemoveOperation extends MembershipOperation {
         Gates(MembershipServices services, String nameOrId) {
             super(services);
             this.nameOrId = nameOrId;
-            this.unit = services.localEtcd().unit().name();
+            this.unit = services.localEtcd().unit().manualCommands().unit();
         }
 
         Member target() {

@@ -274,13 +274,13 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         OperationResult outcome = plan().deadMember()
                 .map(member -> result.withDetail(member.label() + " was removed."))
                 .orElse(result);
-        if (!plan().startOnUndo()) {
-            // etcd was not running before, so its unit may be disabled, as it is after a leave.
+        if (mayBeDisabled()) {
             outcome = outcome.withNotice(outcome.notice()
                     .withNext(
-                            "To make sure that etcd starts at boot",
+                            "To start etcd at boot",
                             "systemctl enable "
-                                    + localEtcd.unit().manualCommands().unit()));
+                                    + ShellWords.quote(
+                                            localEtcd.unit().manualCommands().unit())));
         }
         Optional<ReplacedMember> liveMember = plan().liveMember();
         if (liveMember.isPresent()) {
@@ -289,6 +289,15 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         Optional.ofNullable(plan().replaced()).ifPresent(member -> deleteKeys(member.memberId()));
         return outcome.withDetail(observer.observeCluster().failureTolerance().describe())
                 .withDetail(MemberRemoval.CLIENT_ENDPOINTS_REMINDER);
+    }
+
+    private boolean mayBeDisabled() {
+        try {
+            return localEtcd.unit().isDisabled();
+        } catch (UnitException ignored) {
+            // Enabling a unit twice is harmless.
+            return true;
+        }
     }
 
     private void deleteKeys(MemberId replacedMember) {
