@@ -855,12 +855,45 @@ components:
           items: { $ref: "#/components/schemas/NextStep" }
 
     NextStep:
-      description: A command for the operator to run next.
+      description: An action for the operator to take next. A program can follow it without interpreting the purpose.
       type: object
-      required: [purpose, command]
+      required: [purpose]
       properties:
-        purpose: { type: string, description: Why or where to run the command. }
-        command: { type: string, description: A complete shell command line. }
+        purpose: { type: string, description: Why to take the step. May be empty if there is a target. }
+        command: { type: string, description: A complete shell command line. Absent if the purpose describes a manual action. }
+        target: { $ref: "#/components/schemas/Target", description: Where to run the command. Absent for the host of this agent. }
+        condition: { $ref: "#/components/schemas/Condition", description: Absent if the step always applies. }
+
+    Target:
+      description: The hosts on which to run a command.
+      type: object
+      required: [scope, names]
+      properties:
+        scope: { $ref: "#/components/schemas/Scope" }
+        names:
+          type: array
+          description: The names of the hosts or of their members. Empty unless the scope is `named`.
+          items: { type: string }
+
+    Scope:
+      description: |
+        - named: each of the named hosts.
+        - other-hosts: each host of the cluster except that of this agent.
+        - healthy-host: any one host whose member is healthy.
+        - latest-data: the host whose member has the latest data.
+        - new-host: a host that is not a member yet.
+      type: string
+      enum: [named, other-hosts, healthy-host, latest-data, new-host]
+
+    Condition:
+      description: |
+        A precondition of a step that the agent cannot verify.
+        - host-lost: the host of a member that does not respond is permanently lost.
+        - quorum-lost: too few voters can be started with their data to restore the quorum.
+        - loss-accepted: the operator accepts that acknowledged writes are lost.
+        - other: the step is optional, or depends on a fact or an intention that only its purpose describes.
+      type: string
+      enum: [host-lost, quorum-lost, loss-accepted, other]
 
     ConflictView:
       description: |
@@ -958,7 +991,7 @@ components:
 
     HealthReport:
       type: object
-      required: [verdict, cluster, members, node, checks]
+      required: [verdict, cluster, members, node, checks, next]
       properties:
         verdict: { $ref: "#/components/schemas/Verdict", description: The worse of the cluster verdict and the node verdict. }
         cluster: { $ref: "#/components/schemas/ClusterHealth" }
@@ -977,6 +1010,10 @@ components:
           description: |
             The detailed checks, excluding disabled ones. They do not affect gates. A critical check degrades the node.
           items: { $ref: "#/components/schemas/CheckView" }
+        next:
+          type: array
+          description: The steps that resolve the reported problems, most useful first.
+          items: { $ref: "#/components/schemas/NextStep" }
 
     CheckState:
       description: |
@@ -1109,7 +1146,7 @@ components:
 
     NodeView:
       type: object
-      required: [node, cluster]
+      required: [node, cluster, next]
       properties:
         node: { $ref: "#/components/schemas/NodeHealth" }
         cluster: { $ref: "#/components/schemas/ClusterHealth" }
@@ -1117,6 +1154,10 @@ components:
         disruption: { $ref: "#/components/schemas/DisruptionView", description: "The disruption record, as last read from etcd." }
         rollout: { $ref: "#/components/schemas/RolloutView", description: The running or paused rollout. }
         coordinationWarning: { type: string, description: "Pending work from a previous operation on this node, or an error reading the rollout." }
+        next:
+          type: array
+          description: The same steps as in the health report.
+          items: { $ref: "#/components/schemas/NextStep" }
 
     GatesReport:
       type: object
@@ -1211,7 +1252,7 @@ components:
         nextSteps:
           type: array
           description: The suggested actions.
-          items: { type: string }
+          items: { $ref: "#/components/schemas/NextStep" }
         avoid: { type: string, description: Actions to avoid. }
         recovery: { $ref: "#/components/schemas/RecoveryAdvice" }
 
@@ -1252,7 +1293,7 @@ components:
 
     LockView:
       type: object
-      required: [queue]
+      required: [queue, next]
       properties:
         holder: { $ref: "#/components/schemas/HolderView", description: Absent when the lock is free. }
         queue:
@@ -1260,6 +1301,10 @@ components:
           description: The waiters, in queue order.
           items: { $ref: "#/components/schemas/HolderView" }
         disruption: { $ref: "#/components/schemas/DisruptionView" }
+        next:
+          type: array
+          description: The ways to remove the disruption record, if there is one.
+          items: { $ref: "#/components/schemas/NextStep" }
 
     HolderView:
       description: A holder of the restart lock or a waiter.
@@ -1425,7 +1470,7 @@ components:
 
     AcceptedRollback:
       type: object
-      required: [clusterId, revision, excluded]
+      required: [clusterId, revision, excluded, next]
       properties:
         clusterId: { type: string }
         revision: { type: integer, format: int64, description: "The revision at which the members' data was compared." }
@@ -1434,6 +1479,10 @@ components:
           description: The names of the members that did not respond. Their data is not accepted.
           items: { type: string }
         abortedRollout: { type: string, description: The ID of the rollout that was running or paused. }
+        next:
+          type: array
+          description: The steps that replace the excluded members.
+          items: { $ref: "#/components/schemas/NextStep" }
 
     UnlockRequest:
       type: object

@@ -10,10 +10,29 @@ import org.jspecify.annotations.Nullable;
  * @param revision the revision at which the members' data was compared
  * @param excluded the names of the members that did not respond, whose data is not accepted
  * @param abortedRollout the ID of the rollout that was running or paused, if any
+ * @param next the steps that replace the excluded members
  */
 @Json
 public record AcceptedRollback(
         String clusterId,
         long revision,
         List<String> excluded,
-        @Nullable String abortedRollout) {}
+        @Nullable String abortedRollout,
+        List<NextStep> next) {
+
+    /** Returns a result with the next steps for its excluded members. */
+    public static AcceptedRollback of(
+            String clusterId, long revision, List<String> excluded, @Nullable String abortedRollout) {
+        return new AcceptedRollback(
+                clusterId,
+                revision,
+                excluded,
+                abortedRollout,
+                excluded.stream()
+                        .map(
+                                NextStep.run(
+                                                "etcd-agentctl recover --override data-unusable --reason 'the cluster was restored'")
+                                        ::on)
+                        .toList());
+    }
+}

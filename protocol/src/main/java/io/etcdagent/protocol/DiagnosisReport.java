@@ -41,7 +41,7 @@ public record DiagnosisReport(
             String diagnosis,
             @Nullable String evidence,
             List<String> reasons,
-            List<String> nextSteps,
+            List<NextStep> nextSteps,
             String avoid,
             RecoveryAdvice recovery) {
 

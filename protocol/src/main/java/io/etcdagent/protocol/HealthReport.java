@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param disruption the disruption record as last read from etcd, if any
  * @param rollout the running or paused rollout as last read from etcd, if any
  * @param checks the detailed checks, excluding disabled ones
+ * @param next the steps that resolve the reported problems, most useful first
  */
 @Json
 public record HealthReport(
@@ -21,7 +22,8 @@ public record HealthReport(
         NodeHealth node,
         @Nullable DisruptionView disruption,
         @Nullable RolloutView rollout,
-        List<CheckView> checks) {
+        List<CheckView> checks,
+        List<NextStep> next) {
 
     /** Derives the overall verdict. */
     public HealthReport(
@@ -30,8 +32,9 @@ public record HealthReport(
             NodeHealth node,
             @Nullable DisruptionView disruption,
             @Nullable RolloutView rollout,
-            List<CheckView> checks) {
-        this(cluster.verdict().worst(node.verdict()), cluster, members, node, disruption, rollout, checks);
+            List<CheckView> checks,
+            List<NextStep> next) {
+        this(cluster.verdict().worst(node.verdict()), cluster, members, node, disruption, rollout, checks, next);
     }
 
     /**
@@ -42,14 +45,14 @@ public record HealthReport(
         return node.stale() || cluster.verdict().worst(node.verdict()) != cluster.verdict();
     }
 
-    /** Creates a report without detailed checks. */
+    /** Creates a report without detailed checks and next steps. */
     public HealthReport(
             ClusterHealth cluster,
             List<MemberHealth> members,
             NodeHealth node,
             @Nullable DisruptionView disruption,
             @Nullable RolloutView rollout) {
-        this(cluster, members, node, disruption, rollout, List.of());
+        this(cluster, members, node, disruption, rollout, List.of(), List.of());
     }
 
     /**

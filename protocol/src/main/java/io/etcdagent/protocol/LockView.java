@@ -1,6 +1,7 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -9,12 +10,19 @@ import org.jspecify.annotations.Nullable;
  *
  * @param holder the lock holder, or null if the lock is free
  * @param queue the waiters, in queue order
+ * @param next the ways to remove the disruption record, if there is one
  */
 @Json
 public record LockView(
         @Nullable HolderView holder,
         List<HolderView> queue,
-        @Nullable DisruptionView disruption) {
+        @Nullable DisruptionView disruption,
+        List<NextStep> next) {
+
+    /** Derives the next steps. */
+    public LockView(@Nullable HolderView holder, List<HolderView> queue, @Nullable DisruptionView disruption) {
+        this(holder, queue, disruption, disruption == null ? List.of() : disruption.removalSteps());
+    }
 
     /**
      * A holder of the restart lock or a waiter.
@@ -55,5 +63,29 @@ public record LockView(
             String reason,
             String requestedBy,
             String since,
-            long token) {}
+            long token) {
+
+        /** Returns the step that ends a stop or a reboot lock. Other disruptions end automatically. */
+        public List<NextStep> releaseSteps() {
+            return switch (kind) {
+                case STOP -> List.of(new NextStep("To end the maintenance", "etcd-agentctl start").on(host));
+                case REBOOT_LOCK ->
+                    List.of(new NextStep("To release the lock without a reboot", "etcd-agentctl reboot-lock release")
+                            .on(host));
+                default -> List.of();
+            };
+        }
+
+        private List<NextStep> removalSteps() {
+            List<NextStep> steps = new ArrayList<>(releaseSteps());
+            if (steps.isEmpty()) {
+                steps.add(new NextStep(
+                                "The record is removed once the member is healthy. To check", "etcd-agentctl status")
+                        .on(host));
+            }
+            steps.add(UnlockRequest.step(operation, host));
+            steps.add(UnlockRequest.forceStep(operation, host));
+            return steps;
+        }
+    }
 }

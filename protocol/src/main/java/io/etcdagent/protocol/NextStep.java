@@ -1,23 +1,139 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import java.util.List;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
- * A command for the operator to run next.
+ * An action for the operator to take next. A program can follow a step without interpreting its purpose.
  *
- * @param purpose why or where to run the command, without final punctuation, such as "To find the cause"
- * @param command a complete shell command line
+ * @param purpose why to take the step, without final punctuation, such as "To find the cause". May be empty if there
+ *     is a target
+ * @param command a complete shell command line, or null if the purpose describes a manual action
+ * @param target where to run the command, or null for the host of the agent that suggests it
+ * @param condition what the operator must confirm first, or null if the step always applies
  */
 @Json
-public record NextStep(String purpose, String command) {
+public record NextStep(
+        String purpose,
+        @Nullable String command,
+        @Nullable Target target,
+        @Nullable Condition condition) {
+
+    /** Creates an unconditional step for the local host. */
+    public NextStep(String purpose, String command) {
+        this(purpose, command, null, null);
+    }
+
+    /** A precondition of a step that the agent cannot verify. The purpose states it for a human reader. */
+    public enum Condition implements WireEnum {
+        /** The host of a member that does not respond is permanently lost. */
+        HOST_LOST,
+        /** Too few voters can be started with their data to restore the quorum. */
+        QUORUM_LOST,
+        /** The operator accepts that acknowledged writes are lost. */
+        LOSS_ACCEPTED,
+        /** The step is optional, or depends on a fact or an intention that only its purpose describes. */
+        OTHER
+    }
+
+    /** Selects hosts by name or by their role. */
+    public enum Scope implements WireEnum {
+        /** Each of the named hosts. */
+        NAMED,
+        /** Each host of the cluster except the local one. */
+        OTHER_HOSTS,
+        /** Any one host whose member is healthy. */
+        HEALTHY_HOST,
+        /** The host whose member has the latest data. */
+        LATEST_DATA,
+        /** A host that is not a member yet. */
+        NEW_HOST
+    }
+
+    /**
+     * The hosts on which to run a command.
+     *
+     * @param names the names of the hosts or of their members. Empty unless the scope is {@link Scope#NAMED}
+     */
+    @Json
+    public record Target(Scope scope, List<String> names) {
+
+        private String describe() {
+            int last = names.size() - 1;
+            return switch (scope) {
+                case NAMED ->
+                    last < 1
+                            ? String.join("", names)
+                            : String.join(", ", names.subList(0, last)) + " and " + names.get(last);
+                case OTHER_HOSTS -> "each other host";
+                case HEALTHY_HOST -> "a healthy host of the cluster";
+                case LATEST_DATA -> "the host with the latest data";
+                case NEW_HOST -> "the new host";
+            };
+        }
+    }
+
+    /** Returns a step without a purpose, to be completed with a target. */
+    public static NextStep run(String command) {
+        return new NextStep("", command);
+    }
+
+    /** Returns a step that has no command. */
+    public static NextStep manual(String action) {
+        return new NextStep(action, null, null, null);
+    }
 
     /** Returns the step that diagnoses the local member. */
     public static NextStep diagnose() {
         return new NextStep("To find the cause", "etcd-agentctl diagnose");
     }
 
-    /** Returns the step as one line, such as {@code To find the cause: etcd-agentctl diagnose}. */
+    /** Returns a copy to be run on the given host. */
+    public NextStep on(String host) {
+        return on(List.of(host));
+    }
+
+    /** Returns a copy to be run on each of the given hosts, or on all other hosts if none is known by name. */
+    public NextStep on(List<String> hosts) {
+        return hosts.isEmpty()
+                ? on(Scope.OTHER_HOSTS)
+                : new NextStep(purpose, command, new Target(Scope.NAMED, List.copyOf(hosts)), condition);
+    }
+
+    /** Returns a copy to be run on the hosts that have the given role. */
+    public NextStep on(Scope scope) {
+        return new NextStep(purpose, command, new Target(scope, List.of()), condition);
+    }
+
+    public NextStep onlyIf(Condition precondition) {
+        return new NextStep(purpose, command, target, precondition);
+    }
+
+    /** Returns a copy that the operator may skip, or that applies only in the case that the purpose describes. */
+    public NextStep optional() {
+        return onlyIf(Condition.OTHER);
+    }
+
+    public NextStep withPurpose(String newPurpose) {
+        return new NextStep(newPurpose, command, target, condition);
+    }
+
+    /** Returns the step as one line, such as {@code To find the cause, run on etcd-2: etcd-agentctl diagnose}. */
     public String text() {
-        return purpose + ": " + command;
+        if (command == null) {
+            return purpose;
+        }
+        if (target == null) {
+            return purpose + ": " + command;
+        }
+        String where = target.describe();
+        return (purpose.isEmpty() ? "On " + where + ", run" : purpose + ", run on " + where) + ": " + command;
+    }
+
+    /** Returns the steps as one line without a final period. */
+    public static String join(List<NextStep> steps) {
+        return steps.stream().map(NextStep::text).distinct().collect(Collectors.joining(". "));
     }
 }

@@ -4,6 +4,7 @@ import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.LockView.DisruptionView;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -13,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param disruption the disruption record as last read from etcd, if any
  * @param rollout the running or paused rollout, if any
  * @param coordinationWarning pending work from a previous operation on this node, or an error reading the rollout
+ * @param next the same steps as in the health report
  */
 @Json
 public record NodeView(
@@ -21,4 +23,5 @@ public record NodeView(
         @Nullable OperationView operation,
         @Nullable DisruptionView disruption,
         @Nullable RolloutView rollout,
-        @Nullable String coordinationWarning) {}
+        @Nullable String coordinationWarning,
+        List<NextStep> next) {}

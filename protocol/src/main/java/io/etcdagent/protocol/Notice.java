@@ -3,6 +3,7 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * A result or a refusal, structured so that the client can format it. Failed gates are sent alongside a notice as
@@ -43,6 +44,11 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
 
     public Notice withNext(String purpose, String command) {
         return withNext(new NextStep(purpose, command));
+    }
+
+    public Notice withNext(List<NextStep> steps) {
+        return new Notice(
+                summary, details, Stream.concat(next.stream(), steps.stream()).toList());
     }
 
     public Notice withNext(NextStep step) {

@@ -45,13 +45,10 @@ final class AcceptRollbackCommand implements Subcommand {
             notice = notice.withDetail("Rollout " + result.abortedRollout() + " was aborted.");
         }
         for (String member : result.excluded()) {
-            notice = notice.withDetail(member + " is unreachable and may have different data. Do not start it.")
-                    .withNext(
-                            "On " + member + ", run",
-                            "etcd-agentctl recover --override data-unusable --reason 'the cluster was restored'");
+            notice = notice.withDetail(member + " is unreachable and may have different data. Do not start it.");
         }
         notice = notice.withDetail(
                 "Restart clients that cache revisions, unless the restore used --bump-revision and --mark-compacted.");
-        return NoticeLayout.format(notice, Color.GREEN);
+        return NoticeLayout.format(notice.withNext(result.next()), Color.GREEN);
     }
 }

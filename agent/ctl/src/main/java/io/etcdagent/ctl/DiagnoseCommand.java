@@ -6,6 +6,7 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.client.AgentException;
 import java.util.ArrayList;
 import java.util.List;
@@ -76,7 +77,8 @@ final class DiagnoseCommand implements Subcommand {
             case OPERATOR_DECISION -> List.of("Replacing the member may help, depending on the cause.");
         };
         addLabeled("  Recovery: ", recoveryAdvice, lines);
-        addLabeled("  Next:     ", finding.nextSteps(), lines);
+        addLabeled(
+                "  Next:     ", finding.nextSteps().stream().map(NextStep::text).toList(), lines);
     }
 
     /** Adds the label before the first value, and aligns the remaining values below that value. */

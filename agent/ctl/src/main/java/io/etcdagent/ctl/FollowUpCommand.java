@@ -79,7 +79,7 @@ final class FollowUpCommand {
             result.arguments.add(new Argument(retry.option(), retry.value()));
         }
         if (result.hasOption(RetryOption.OVERRIDE) && !result.hasOption("--reason")) {
-            result.addOption("--reason", "TEXT");
+            result.addOption("--reason", "confirmed by the operator");
         }
         return Optional.of(result);
     }

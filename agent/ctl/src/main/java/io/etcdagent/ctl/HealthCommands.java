@@ -21,9 +21,7 @@ import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
@@ -34,7 +32,6 @@ import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
-import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -85,8 +82,7 @@ final class HealthCommands {
                 lines.add(tolerance.describe());
             }
             lines.addAll(detail ? formatAllChecks(report.checks()) : formatWarnings(unreportedChecks(report)));
-            lines.addAll(formatNextSteps(
-                    diagnoseStep(report.node(), report.disruption()), report.disruption(), report.rollout()));
+            lines.addAll(NoticeLayout.formatNextSteps(report.next()));
             return lines;
         }
     }
@@ -161,7 +157,7 @@ final class HealthCommands {
             if (warning != null && !warning.isEmpty()) {
                 lines.addAll(formatWarning(warning));
             }
-            lines.addAll(formatNextSteps(diagnoseStep(view.node(), view.disruption()), disruption, view.rollout()));
+            lines.addAll(NoticeLayout.formatNextSteps(view.next()));
             return lines;
         }
 
@@ -312,30 +308,6 @@ final class HealthCommands {
 
     private static String formatPid(UnitView unit) {
         return unit.mainPid() == 0 ? "" : ", pid " + unit.mainPid();
-    }
-
-    /** Suggests a diagnosis for an unhealthy node, unless its member is down because it was stopped for maintenance. */
-    private static Optional<NextStep> diagnoseStep(NodeHealth node, @Nullable DisruptionView disruption) {
-        boolean stoppedForMaintenance = disruption != null
-                && disruption.kind() == OperationKind.STOP
-                && disruption.memberId().equals(node.memberId())
-                && node.unit().isDown();
-        return node.verdict() == Verdict.HEALTHY || node.stale() || stoppedForMaintenance
-                ? Optional.empty()
-                : Optional.of(new NextStep("On " + node.host() + ", run", "etcd-agentctl diagnose"));
-    }
-
-    private static List<String> formatNextSteps(
-            Optional<NextStep> diagnoseStep, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
-        List<NextStep> steps = new ArrayList<>();
-        if (disruption != null) {
-            steps.addAll(LockCommands.releaseSteps(disruption));
-        }
-        diagnoseStep.ifPresent(steps::add);
-        if (rollout != null) {
-            steps.add(new NextStep("To see the rollout", "etcd-agentctl rollout"));
-        }
-        return NoticeLayout.formatNextSteps(steps);
     }
 
     /** Formats the disruption record and the active rollout, if any. */

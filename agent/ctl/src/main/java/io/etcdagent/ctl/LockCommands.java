@@ -8,7 +8,6 @@ import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.LockView.HolderView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.client.AgentException;
@@ -110,20 +109,9 @@ final class LockCommands {
             if (disruption == null) {
                 return List.of("Nothing to unlock: there is no disruption record.");
             }
-            String host = disruption.host();
-            String unlock = "etcd-agentctl unlock " + disruption.operation();
-            List<NextStep> steps = new ArrayList<>(releaseSteps(disruption));
-            if (!disruption.kind().needsExplicitStart()) {
-                steps.add(new NextStep(
-                        "The record is removed once the member is healthy. To check, run on " + host,
-                        "etcd-agentctl status"));
-            }
-            steps.add(new NextStep(
-                    "If the member is healthy but the record remains, run on " + host, unlock + " --reason TEXT"));
-            steps.add(new NextStep(
-                    "If " + host + " is permanently lost, run on any node", unlock + " --force --reason TEXT"));
+
             List<String> lines = new ArrayList<>(formatDisruption(disruption));
-            lines.addAll(NoticeLayout.formatNextSteps(steps));
+            lines.addAll(NoticeLayout.formatNextSteps(lock.next()));
             return lines;
         }
     }
@@ -144,7 +132,7 @@ final class LockCommands {
         lines.addAll(formatDisruption(lock));
         DisruptionView disruption = lock.disruption();
         if (disruption != null) {
-            lines.addAll(NoticeLayout.formatNextSteps(releaseSteps(disruption)));
+            lines.addAll(NoticeLayout.formatNextSteps(disruption.releaseSteps()));
         }
         return lines;
     }
@@ -176,13 +164,17 @@ final class LockCommands {
             case REMOVE -> "is removing another member";
             case UPDATE_PEER_URL -> "is being restarted with a new peer URL";
         };
+        // A member that is being created has no ID yet, so the record contains its previous ID or a derived one.
+        String member = disruption.kind().createsNewMember()
+                ? disruption.memberName()
+                : formatMember(disruption.memberName(), disruption.memberId());
         // The phase of a stop or a reboot lock does not advance while the member is down.
         String phase = disruption.kind().needsExplicitStart()
                 ? ""
                 : ", phase " + disruption.phase().wireName();
         return List.of(
-                Color.YELLOW.apply(formatMember(disruption.memberName(), disruption.memberId())) + " on "
-                        + disruption.host() + ' ' + state + " (since " + disruption.since() + phase + ")",
+                Color.YELLOW.apply(member) + " on " + disruption.host() + ' ' + state + " (since " + disruption.since()
+                        + phase + ")",
                 formatOperation(disruption));
     }
 
@@ -190,18 +182,5 @@ final class LockCommands {
     static String formatOperation(DisruptionView disruption) {
         return "  Operation " + disruption.operation() + ", fencing token " + Long.toUnsignedString(disruption.token())
                 + ", requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason());
-    }
-
-    /** Returns the command that ends a stop or a reboot lock. Other disruptions end automatically. */
-    static List<NextStep> releaseSteps(DisruptionView disruption) {
-        return switch (disruption.kind()) {
-            case STOP ->
-                List.of(new NextStep("To end the maintenance, run on " + disruption.host(), "etcd-agentctl start"));
-            case REBOOT_LOCK ->
-                List.of(new NextStep(
-                        "To release the lock without a reboot, run on " + disruption.host(),
-                        "etcd-agentctl reboot-lock release"));
-            default -> List.of();
-        };
     }
 }

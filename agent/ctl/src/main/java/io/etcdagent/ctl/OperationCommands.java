@@ -210,7 +210,7 @@ final class OperationCommands {
                 List<String> lines = new ArrayList<>();
                 lines.add(Color.GREEN.apply("This host already holds the reboot lock and can be rebooted now."));
                 lines.add(LockCommands.formatOperation(disruption));
-                lines.addAll(NoticeLayout.formatNextSteps(LockCommands.releaseSteps(disruption)));
+                lines.addAll(NoticeLayout.formatNextSteps(disruption.releaseSteps()));
                 return lines;
             });
         }

@@ -83,7 +83,7 @@ class FollowUpCommandTest extends CtlFixture {
                         .withHook("upgrade")
                         .withAllowOutage(true)
                         .withOverrides(List.of("caught-up"))
-                        .withReason("TEXT"),
+                        .withReason("confirmed by the operator"),
                 runFollowUp(refusal, "restart", "--hook", "upgrade"));
     }
 

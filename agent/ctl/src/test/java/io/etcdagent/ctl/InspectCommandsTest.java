@@ -141,7 +141,8 @@ final class InspectCommandsTest extends CtlFixture {
                         check("quota-usage", CheckState.CRITICAL, 80.0, "percent", "Defragment."),
                         check("fsync-latency", CheckState.WARNING, 0.01, "seconds", null),
                         check("certificate-expiry", CheckState.OK, 604_800.0, "seconds", null),
-                        check("peer-round-trip", CheckState.UNKNOWN, 0.1, "seconds", null)))));
+                        check("peer-round-trip", CheckState.UNKNOWN, 0.1, "seconds", null)),
+                List.of())));
 
         String warnings = ctl("health").out();
         CtlResult detail = ctl("health", "--detail");
@@ -176,7 +177,7 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void status_coordinationWarning_isPrinted() throws IOException {
-        startAgent(json(new NodeView(HEALTHY_NODE, HEALTHY_CLUSTER, null, null, null, "No quorum.")));
+        startAgent(json(new NodeView(HEALTHY_NODE, HEALTHY_CLUSTER, null, null, null, "No quorum.", List.of())));
 
         assertEquals(0, assertOutContains("Warning: No quorum.\n", ctl("status")));
     }
@@ -239,7 +240,7 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void acceptRollback_excludedMemberAndAbortedRollout_areReported() throws IOException {
-        startAgent(json(new AcceptedRollback("cdf8", 42, List.of("etcd-3"), "r-1")));
+        startAgent(json(AcceptedRollback.of("cdf8", 42, List.of("etcd-3"), "r-1")));
 
         CtlResult result = ctl("accept-rollback", "--reason", "test", "--force");
 

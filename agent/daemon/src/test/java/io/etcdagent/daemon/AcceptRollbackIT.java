@@ -89,7 +89,8 @@ final class AcceptRollbackIT {
                     () -> agent.client().freshHealth(),
                     report -> report.cluster().verdict() == Verdict.DEGRADED
                             && report.members().stream().allMatch(member -> member.raftIndex() > 0)
-                            && report.cluster().reasons().get(0).contains(RollbackDetector.ACCEPT_COMMAND));
+                            && report.next().stream()
+                                    .anyMatch(step -> RollbackDetector.ACCEPT_COMMAND.equals(step.command())));
         }
     }
 

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.protocol.AcceptRollbackRequest;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.AgentsSetup;
@@ -35,7 +36,7 @@ final class AgentClusterMismatchIT {
                     "a gate suggests accept-rollback",
                     TIMEOUT,
                     () -> agent.client().gates().gates().stream()
-                            .anyMatch(gate -> String.valueOf(gate.remedy()).contains(RollbackDetector.ACCEPT_COMMAND)));
+                            .anyMatch(gate -> NextStep.join(gate.next()).contains(RollbackDetector.ACCEPT_COMMAND)));
             assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
             Await.until(
                     "the agent has tried to register",

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -89,7 +90,8 @@ final class RecoverMultipleFailuresIT {
             loseDisk(failedAgent);
 
             FindingView cause = failedAgent.client().diagnosis().findings().get(0);
-            for (String step : cause.nextSteps()) {
+            for (NextStep next : cause.nextSteps()) {
+                String step = next.text();
                 if (step.contains("ETCDCTL_")) {
                     Commands.run(List.of(
                             "sh",

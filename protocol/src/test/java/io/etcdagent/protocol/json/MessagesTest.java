@@ -96,8 +96,8 @@ class MessagesTest {
         assertMalformed("{\"name\":\"n\",\"hard\":maybe}", GateView.class, "invalid JSON at byte ");
         // The library's error message varies.
         assertMalformed("null", GateView.class, "");
-        assertMalformed("{\"queue\":[]}{}", LockView.class, "at byte 12");
-        assertEquals(new LockView(null, List.of(), null), read("{\"queue\":[]} \r\n", LockView.class));
+        assertMalformed("{\"queue\":[],\"next\":[]}{}", LockView.class, "at byte 22");
+        assertEquals(new LockView(null, List.of(), null), read("{\"queue\":[],\"next\":[]} \r\n", LockView.class));
         assertMalformed("{\"kind\":\"explode\"}", OperationRequest.class, "explode");
         assertMalformed("{\"kind\":null}", OperationRequest.class, "required field \"kind\" is missing");
         String gates = "{\"memberId\":\"1\",\"memberName\":\"a\",\"passed\":true,\"gates\":[%s]}";

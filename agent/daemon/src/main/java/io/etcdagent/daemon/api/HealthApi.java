@@ -5,6 +5,7 @@ import io.etcdagent.daemon.checks.HealthChecks;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor.HealthCheckException;
+import io.etcdagent.daemon.cluster.HealthReporter;
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
@@ -22,18 +23,22 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.RolloutView;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -118,19 +123,45 @@ public final class HealthApi implements AgentApi.Health {
                 disruptionReason(cached, staleAfter),
                 Stream.concat(nodeWarnings.get().stream(), HealthChecks.imminentFailures(checks).stream())
                         .toList()));
+        DisruptionView disruption = cached.state() instanceof CachedDisruption.State.Present present
+                ? LockApi.toView(present.stored())
+                : null;
+        RolloutView rollout = rollouts.active().orElse(null);
         return new HealthReport(
                 report.cluster(),
                 report.members(),
                 report.node(),
-                cached.state() instanceof CachedDisruption.State.Present present
-                        ? LockApi.toView(present.stored())
-                        : null,
-                rollouts.active().orElse(null),
+                disruption,
+                rollout,
                 // Not passed to the monitor, whose verdicts already account for other clusters.
                 Stream.concat(
                                 checks.stream(),
                                 clusters.check(report.node().unit().name()).stream())
-                        .toList());
+                        .toList(),
+                nextSteps(report, disruption, rollout));
+    }
+
+    private static List<NextStep> nextSteps(
+            HealthReport report, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
+        List<NextStep> steps = new ArrayList<>();
+        if (disruption != null) {
+            steps.addAll(disruption.releaseSteps());
+        }
+        steps.addAll(report.next());
+        if (disruption != null
+                && disruption.kind() == OperationKind.STOP
+                && disruption.memberId().equals(report.node().memberId())
+                && report.node().unit().isDown()) {
+            // A member that was stopped for maintenance needs no diagnosis.
+            steps.remove(HealthReporter.diagnoseStep(report.node()));
+        }
+        if (disruption != null && !disruption.kind().needsExplicitStart()) {
+            steps.add(new NextStep("If the operation does not finish", "etcd-agentctl unlock"));
+        }
+        if (rollout != null) {
+            steps.add(new NextStep("To see the rollout", "etcd-agentctl rollout"));
+        }
+        return steps;
     }
 
     @Override
@@ -200,7 +231,8 @@ public final class HealthApi implements AgentApi.Health {
                 report.rollout(),
                 Stream.concat(operations.pendingWork().message().stream(), rollouts.lastError().stream())
                         .findFirst()
-                        .orElse(null));
+                        .orElse(null),
+                report.next());
     }
 
     /**
@@ -237,10 +269,10 @@ public final class HealthApi implements AgentApi.Health {
         Notice notice = Notice.of(disruption.describe() + ".")
                 .withDetail("Other restarts are blocked until the member is healthy again.");
         if (disruption.isKeepingMemberDown()) {
-            return notice.withNext("To start it, run on " + disruption.host(), "etcd-agentctl start");
+            return notice.withNext(new NextStep("To start it", "etcd-agentctl start").on(disruption.host()));
         }
         return notice.withDetail(describeActivity(disruption.kind()))
-                .withNext("For details, run on " + disruption.host(), "etcd-agentctl status");
+                .withNext(new NextStep("For details", "etcd-agentctl status").on(disruption.host()));
     }
 
     private static String describeActivity(OperationKind kind) {

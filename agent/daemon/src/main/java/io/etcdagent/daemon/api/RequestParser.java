@@ -38,6 +38,9 @@ final class RequestParser {
     private static final Pattern ENDPOINT = Pattern.compile("https?://[\\w.:\\[\\]-]{1,260}");
     private static final Pattern VERSION = Pattern.compile("v?[0-9]{1,6}([.][0-9]{1,6}){0,2}");
 
+    /** Stands for the reason in the help and the manual pages. */
+    private static final String REASON_PLACEHOLDER = "TEXT";
+
     private static final int MAX_FAILURE_BUDGET = 100;
     private static final int MAX_REASON_LENGTH = 500;
     private static final double MAX_SETTLE_SECONDS = 3600;
@@ -159,6 +162,9 @@ final class RequestParser {
     }
 
     private static void checkReason(@Nullable String reason) throws ApiException {
+        require(
+                !normalizeReason(reason).equals(REASON_PLACEHOLDER),
+                "Replace the placeholder " + REASON_PLACEHOLDER + " with the reason for the audit log.");
         require(
                 reason == null
                         || (reason.length() <= MAX_REASON_LENGTH

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.protocol.FailureTolerance;
+import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -33,6 +34,7 @@ import java.util.stream.Stream;
  * @param otherClusters other clusters that are live at the addresses of current or former members
  * @param peerTlsFailures the peers to which the local member could not reconnect with the TLS files now on disk
  * @param connectivity the findings from earlier checks
+ * @param joiningHost the host whose agent is adding a member, according to the disruption record
  */
 public record ClusterView(
         Optional<MemberList> members,
@@ -46,7 +48,8 @@ public record ClusterView(
         DataLoss dataLoss,
         List<OtherCluster> otherClusters,
         Map<Member, TlsFailure> peerTlsFailures,
-        Connectivity connectivity) {
+        Connectivity connectivity,
+        Optional<String> joiningHost) {
 
     /** Returns a builder for a view that is initially empty. */
     public static Builder builder() {
@@ -66,7 +69,8 @@ public record ClusterView(
                 .dataLoss(dataLoss)
                 .otherClusters(otherClusters)
                 .peerTlsFailures(peerTlsFailures)
-                .connectivity(connectivity);
+                .connectivity(connectivity)
+                .joiningHost(joiningHost);
     }
 
     /** Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID. */
@@ -157,11 +161,12 @@ public record ClusterView(
                     + ").";
         }
 
-        /** Returns the remedy for each possible cause. */
-        public String remedy(String unit) {
-            return "Check the agent's endpoint with 'etcd-agent --check-config'."
-                    + " If the whole cluster was restored or recreated, run '" + RollbackDetector.ACCEPT_COMMAND
-                    + "'. If only this host was restored, run: " + OtherClusters.rejoinCommand(unit);
+        /** Returns a step for each possible cause. */
+        public List<NextStep> nextSteps(String unit) {
+            return List.of(
+                    new NextStep("To check the agent's endpoint", "etcd-agent --check-config"),
+                    RollbackDetector.acceptStep("If the whole cluster was restored or recreated"),
+                    OtherClusters.rejoinStep("If only this host was restored", unit));
         }
     }
 
@@ -440,6 +445,7 @@ public record ClusterView(
         private List<OtherCluster> otherClusters = List.of();
         private Map<Member, TlsFailure> peerTlsFailures = Map.of();
         private Connectivity connectivity = Connectivity.STABLE;
+        private Optional<String> joiningHost = Optional.empty();
 
         private Builder() {}
 
@@ -503,6 +509,11 @@ public record ClusterView(
             return this;
         }
 
+        public Builder joiningHost(Optional<String> joiningHost) {
+            this.joiningHost = joiningHost;
+            return this;
+        }
+
         public ClusterView build() {
             return new ClusterView(
                     members,
@@ -516,7 +527,8 @@ public record ClusterView(
                     dataLoss,
                     otherClusters,
                     peerTlsFailures,
-                    connectivity);
+                    connectivity,
+                    joiningHost);
         }
     }
 }

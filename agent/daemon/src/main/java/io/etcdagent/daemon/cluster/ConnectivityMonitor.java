@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
@@ -108,9 +109,18 @@ public final class ConnectivityMonitor implements AutoCloseable {
         }
         Map<MemberId, Connectivity.Flapping> flapping = new HashMap<>(flaps.flapping(time.nanos()));
         flapping.keySet().removeIf(id -> view.find(id).isEmpty());
+        CachedDisruption.State record = disruption.get();
         return view.toBuilder()
-                .connectivity(new Connectivity(Map.copyOf(flapping), absences.update(view, disruption.get())))
+                .connectivity(new Connectivity(Map.copyOf(flapping), absences.update(view, record)))
+                .joiningHost(findJoiningHost(record))
                 .build();
+    }
+
+    private static Optional<String> findJoiningHost(CachedDisruption.State record) {
+        return record instanceof CachedDisruption.State.Present present
+                        && present.stored().disruption().kind().createsNewMember()
+                ? Optional.of(present.stored().disruption().host())
+                : Optional.empty();
     }
 
     /** A member that refuses connections has been stopped, which is not a sign of a bad link. */

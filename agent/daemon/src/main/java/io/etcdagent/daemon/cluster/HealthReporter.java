@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
@@ -15,6 +14,7 @@ import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
@@ -63,12 +63,60 @@ public final class HealthReporter {
 
     /** Returns a health report with only the sections that affect the verdicts. */
     HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
+        NodeHealth nodeHealth = nodeHealth(observation, age, additional);
         return new HealthReport(
                 cluster(observation.cluster(), additional),
                 members(observation.cluster()),
-                nodeHealth(observation, age, additional),
+                nodeHealth,
                 null,
-                null);
+                null,
+                List.of(),
+                nextSteps(observation.cluster(), nodeHealth));
+    }
+
+    /** Returns the steps for the findings about the cluster, then for this node, and then for the other members. */
+    private List<NextStep> nextSteps(ClusterView view, NodeHealth nodeHealth) {
+        if (nodeHealth.stale()) {
+            return List.of(
+                    new NextStep("To read the agent's log", "journalctl -u etcd-agent -n 50"),
+                    new NextStep("To restart the agent", "systemctl restart etcd-agent"));
+        }
+        List<NextStep> steps = new ArrayList<>(OtherClusters.findConflict(view, node.unitName())
+                .map(OtherClusters.Conflict::nextSteps)
+                .or(() -> view.clusterMismatch().map(mismatch -> mismatch.nextSteps(node.unitName())))
+                .orElse(List.of()));
+        if (view.dataLoss().cluster().isPresent()) {
+            steps.add(RollbackDetector.acceptStep("To continue without the lost writes"));
+        }
+        if (nodeHealth.verdict() != Verdict.HEALTHY) {
+            steps.add(diagnoseStep(nodeHealth));
+        }
+        if (view.localId().isEmpty() && view.members().isEmpty()) {
+            steps.add(MemberAdvice.joinStep(List.of()));
+        }
+        view.members().ifPresent(list -> list.members().forEach(member -> steps.addAll(memberSteps(view, member))));
+        if (!view.alarms().isEmpty()) {
+            steps.add(new NextStep("To inspect the alarms", "etcd-agentctl alarms"));
+        }
+        return steps;
+    }
+
+    /** Returns the step that a report suggests for an unhealthy node. */
+    public static NextStep diagnoseStep(NodeHealth node) {
+        return NextStep.run("etcd-agentctl diagnose").on(node.host());
+    }
+
+    private static List<NextStep> memberSteps(ClusterView view, Member member) {
+        List<NextStep> steps = new ArrayList<>();
+        if (view.rolledBackMembers().containsKey(member.id())) {
+            steps.addAll(MemberAdvice.rollbackSteps(member));
+        }
+        if (member.learner()) {
+            steps.addAll(MemberAdvice.joiningSteps(view, member));
+        }
+        steps.addAll(MemberAdvice.flappingSteps(view, member));
+        steps.addAll(MemberAdvice.absenceSteps(view, member));
+        return steps;
     }
 
     /**
@@ -124,11 +172,9 @@ public final class HealthReporter {
         list.members().stream()
                 .filter(Member::learner)
                 .forEach(member -> reasons.add(member.label()
-                        + " is a learner that has not been promoted. Promote it with 'etcdctl member promote "
-                        + member.id().hex() + "', or remove it "
-                        + (view.liveness(member) == Liveness.ALIVE
-                                ? "on its host with: etcd-agentctl leave"
-                                : "with: " + MemberAdvice.removeCommand(view, member))));
+                        + (view.joiningHost().isPresent()
+                                ? " is a learner until its agent promotes it."
+                                : " is a learner that has not been promoted.")));
         Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
         if (versions.size() > 1) {
             reasons.add("Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
@@ -153,8 +199,7 @@ public final class HealthReporter {
      */
     private List<String> clusterWideFindings(ClusterView cluster) {
         List<String> reasons = new ArrayList<>();
-        OtherClusters.findConflict(cluster, node.unitName())
-                .ifPresent(conflict -> reasons.addAll(List.of(conflict.cause(), "Next: " + conflict.remedy())));
+        OtherClusters.findConflict(cluster, node.unitName()).ifPresent(conflict -> reasons.add(conflict.cause()));
         cluster.dataLoss().cluster().ifPresent(reasons::add);
         TlsAdvice.forClients(cluster)
                 .or(() -> TlsAdvice.forPeers(cluster))
@@ -166,9 +211,9 @@ public final class HealthReporter {
     private static List<String> connectivityProblems(ClusterView view, Member member) {
         List<String> reasons = new ArrayList<>();
         MemberAdvice.describeFlapping(view, member).ifPresent(reasons::add);
-        MemberAdvice.flappingSteps(view, member).forEach(step -> reasons.add(step.text()));
+
         MemberAdvice.describeAbsence(view, member).ifPresent(reasons::add);
-        MemberAdvice.absenceSteps(view, member).forEach(step -> reasons.add(step.text()));
+
         return reasons;
     }
 
@@ -194,8 +239,7 @@ public final class HealthReporter {
 
     private static void addAlarmReasons(ClusterView view, Map<Member, MemberStatus> statuses, List<String> reasons) {
         for (Alarm alarm : view.alarms()) {
-            reasons.add("Alarm " + alarm.kind() + " is active on " + view.label(alarm.member())
-                    + ". See: etcd-agentctl alarms");
+            reasons.add("Alarm " + alarm.kind() + " is active on " + view.label(alarm.member()) + ".");
         }
         view.alarmsFailure().ifPresent(failure -> {
             reasons.add("Cannot read the alarms: " + failure + ".");
@@ -270,8 +314,7 @@ public final class HealthReporter {
         ClusterView view = observation.cluster();
         List<String> reasons = new ArrayList<>();
         if (isStale(age)) {
-            reasons.add("This report is stale: the last health check was " + age.toSeconds()
-                    + " s ago. Check journalctl -u etcd-agent -n 50, then run: systemctl restart etcd-agent");
+            reasons.add("This report is stale: the last health check was " + age.toSeconds() + " s ago.");
         }
         reasons.addAll(clusterWideFindings(view));
         unitProblem(observation).ifPresent(reasons::add);
@@ -328,17 +371,11 @@ public final class HealthReporter {
 
     private List<String> localMemberProblems(ClusterView view) {
         if (view.clusterMismatch().isPresent()) {
-            ClusterMismatch mismatch = view.clusterMismatch().get();
-            return List.of(mismatch.describe()
-                    + (view.otherClusters().isEmpty() ? " " + mismatch.remedy(node.unitName()) : ""));
+            return List.of(view.clusterMismatch().get().describe());
         }
         MemberId local = view.localId().orElse(null);
         if (local == null) {
-            String reason = "The local etcd has not responded yet, so its member ID is unknown.";
-            return List.of(
-                    view.members().isPresent()
-                            ? reason
-                            : reason + " To add a new host to a cluster, run: etcd-agentctl join ENDPOINT");
+            return List.of("The local etcd has not responded yet, so its member ID is unknown.");
         }
         MemberList list = view.members().orElse(null);
         if (list == null) {
@@ -356,12 +393,7 @@ public final class HealthReporter {
     }
 
     private static List<String> memberProblems(ClusterView view, Member member) {
-        List<String> reasons = new ArrayList<>();
-        view.problems(member).forEach(problem -> reasons.add(problem + "."));
-        if (view.rolledBackMembers().containsKey(member.id())) {
-            reasons.add("Next: " + RollbackDetector.remedy(member.name()));
-        }
-        return reasons;
+        return view.problems(member).stream().map(problem -> problem + ".").toList();
     }
 
     private UnitView toUnitView(Optional<UnitState> unit) {

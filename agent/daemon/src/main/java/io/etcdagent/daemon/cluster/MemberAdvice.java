@@ -5,6 +5,8 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.NextStep.Scope;
 import io.etcdagent.protocol.ShellWords;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -41,13 +43,14 @@ public final class MemberAdvice {
             return List.of();
         }
         List<NextStep> steps = new ArrayList<>();
-        steps.add(new NextStep(
-                "Check the network link and the load on " + member.name(), "ip -s link; journalctl -k -n 50; uptime"));
+        steps.add(new NextStep("To check the network link and the load", "ip -s link; journalctl -k -n 50; uptime")
+                .on(member.hostName()));
         if (flapping.causesElections()) {
             steps.add(new NextStep(
-                    "To prevent the elections, enable pre-vote (ETCD_PRE_VOTE=true) on " + member.name()
-                            + ", then run there",
-                    "etcd-agentctl restart"));
+                            "To prevent the elections, enable pre-vote (ETCD_PRE_VOTE=true). To apply it",
+                            "etcd-agentctl restart")
+                    .on(member.hostName())
+                    .optional());
         }
         return steps;
     }
@@ -74,9 +77,53 @@ public final class MemberAdvice {
 
         return List.of(
                 new NextStep(
-                        "If the host of " + member.name() + " is permanently gone, replace it. On the new host",
-                        joinCommand(cluster.servingVoters()) + " --replace " + argument(cluster, member)),
-                new NextStep("To remove " + member.name() + " without a replacement", removeCommand(cluster, member)));
+                                "If the host of " + member.name() + " is permanently gone, replace it. To do so",
+                                joinCommand(cluster.servingVoters()) + " --replace " + argument(cluster, member))
+                        .on(Scope.NEW_HOST)
+                        .onlyIf(Condition.HOST_LOST),
+                new NextStep("To remove " + member.name() + " without a replacement", removeCommand(cluster, member))
+                        .onlyIf(Condition.HOST_LOST));
+    }
+
+    /**
+     * Returns the steps for a learner or an unstarted member. While an agent is adding it, an operator who promoted or
+     * removed it would make that operation fail.
+     */
+    public static List<NextStep> joiningSteps(ClusterView cluster, Member member) {
+        NextStep remove = new NextStep("To remove " + member.label(), removeCommand(cluster, member));
+        Optional<String> joiningHost = cluster.joiningHost().filter(host -> member.learner());
+        if (joiningHost.isPresent()) {
+            return List.of(
+                    new NextStep("To follow the progress of the new member", "etcd-agentctl status")
+                            .on(joiningHost.get()),
+                    new NextStep("If that host is permanently lost", "etcd-agentctl unlock")
+                            .onlyIf(Condition.HOST_LOST));
+        }
+        if (cluster.liveness(member) != Liveness.ALIVE) {
+            return List.of(NextStep.diagnose().on(member.hostName()), remove);
+        }
+        return List.of(
+                new NextStep(
+                        "To promote " + member.label(),
+                        "etcdctl member promote " + member.id().hex()),
+                new NextStep("To remove it instead", "etcd-agentctl leave")
+                        .on(member.hostName())
+                        .optional());
+    }
+
+    /** Returns the steps that resolve the rollback of a member. */
+    public static List<NextStep> rollbackSteps(Member member) {
+        return List.of(
+                NextStep.diagnose()
+                        .withPurpose("To see how to replace the rolled-back member")
+                        .on(member.hostName()),
+                RollbackDetector.acceptStep("If the restore was intended").on(member.hostName()));
+    }
+
+    /** Returns the step that adds the local host to the cluster of the given voters, which may be unknown. */
+    public static NextStep joinStep(List<Member> voters) {
+        return new NextStep("To add this host to " + (voters.isEmpty() ? "a" : "the") + " cluster", joinCommand(voters))
+                .optional();
     }
 
     /** Returns the command that removes a member that does not respond. */

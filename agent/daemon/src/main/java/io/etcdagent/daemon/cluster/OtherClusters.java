@@ -16,6 +16,9 @@ import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.NextStep.Scope;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.time.Duration;
@@ -268,10 +271,15 @@ public final class OtherClusters implements AutoCloseable {
             return Optional.of(new Conflict(
                     "This node's cluster has no quorum, but another cluster is live: " + others + ".",
                     view.clusterMismatch().isPresent()
-                            ? "If the cluster was intentionally restored or recreated, run: "
-                                    + RollbackDetector.ACCEPT_COMMAND
-                                    + ". Otherwise, stop etcd on this host and start it on the other hosts"
-                            : "If the cluster was rebuilt, join it by running: " + JOIN_COMMAND));
+                            ? List.of(
+                                    RollbackDetector.acceptStep(
+                                            "If the cluster was intentionally restored or recreated"),
+                                    new NextStep(
+                                            "Otherwise, stop etcd on this host",
+                                            "systemctl stop " + ShellWords.quote(unit)),
+                                    new NextStep("To restore the quorum", "etcd-agentctl diagnose")
+                                            .on(Scope.OTHER_HOSTS))
+                            : List.of(new NextStep("If the cluster was rebuilt, join it", JOIN_COMMAND))));
         }
         boolean hasQuorum = !view.servingVoters().isEmpty();
         String cause =
@@ -279,8 +287,8 @@ public final class OtherClusters implements AutoCloseable {
         if (hasQuorum && view.clusterMismatch().isPresent()) {
             return Optional.of(new Conflict(
                     cause,
-                    "This host has split off, and the other members still have a quorum. On this host, run: "
-                            + rejoinCommand(unit)));
+                    List.of(rejoinStep(
+                            "This host has split off. To rejoin the other members, which still have a quorum", unit))));
         }
         // A manually restored member has etcd's default name, so it is not mistaken for a rebuilt cluster. A rebuilt
         // cluster is never treated as stray, because it may be the one to keep.
@@ -289,14 +297,36 @@ public final class OtherClusters implements AutoCloseable {
                         .allMatch(otherCluster -> isEndpoint(view, otherCluster.endpoint())
                                 && !isRebuiltFrom(currentList.members(), otherCluster.members()));
         if (othersAreStray) {
+            List<String> strayHosts = view.observations().stream()
+                    .filter(observation -> view.otherClusters().stream()
+                            .anyMatch(other -> other.endpoint()
+                                    .equals(observation.endpoint().orElse(null))))
+                    .map(observation -> observation.member().hostName())
+                    .toList();
             return Optional.of(new Conflict(
-                    cause, "Leave this member running. On the host of the other cluster, run: " + rejoinCommand(unit)));
+                    cause,
+                    List.of(rejoinStep("Leave this member running. To discard the other cluster", unit)
+                            .on(strayHosts))));
         }
+        List<String> otherHosts = view.otherClusters().stream()
+                .flatMap(other -> other.members().members().stream())
+                .map(Member::hostName)
+                .distinct()
+                .toList();
         return Optional.of(new Conflict(
                 cause,
-                "If a host has left this cluster permanently, remove it from ETCD_INITIAL_CLUSTER and restart"
-                        + " etcd-agent. Otherwise, decide which cluster to discard. Its writes will be lost. Stop etcd on"
-                        + " all of its hosts, then run on each of them, one at a time: " + rejoinCommand(unit)));
+                List.of(
+                        NextStep.manual(
+                                "If a host has left this cluster permanently, remove it from ETCD_INITIAL_CLUSTER and restart etcd-agent"),
+                        new NextStep(
+                                        "Otherwise, decide which cluster to discard. To discard the other one and lose its writes",
+                                        "systemctl stop " + ShellWords.quote(unit))
+                                .on(otherHosts)
+                                .onlyIf(Condition.LOSS_ACCEPTED),
+                        rejoinStep("Then, one host at a time", unit).on(otherHosts),
+                        new NextStep("To see how to discard this cluster instead", "etcd-agentctl health")
+                                .on(otherHosts.get(0))
+                                .optional())));
     }
 
     /**
@@ -314,14 +344,17 @@ public final class OtherClusters implements AutoCloseable {
                 .findFirst();
     }
 
-    /** Returns the command that rejoins a node whose etcd serves a cluster being discarded. Its data is moved aside. */
-    static String rejoinCommand(String unit) {
-        return "systemctl stop " + ShellWords.quote(unit) + "; " + JOIN_COMMAND
-                + " --override data-unusable --reason 'two clusters'";
+    /** Returns the step that rejoins a node whose etcd serves a cluster being discarded. Its data is moved aside. */
+    static NextStep rejoinStep(String purpose, String unit) {
+        return new NextStep(
+                        purpose,
+                        "systemctl stop " + ShellWords.quote(unit) + "; " + JOIN_COMMAND
+                                + " --override data-unusable --reason 'two clusters'")
+                .onlyIf(Condition.LOSS_ACCEPTED);
     }
 
-    /** A description of the other live clusters, and the remedy. */
-    public record Conflict(String cause, String remedy) {}
+    /** A description of the other live clusters, and the steps that leave only one cluster. */
+    public record Conflict(String cause, List<NextStep> nextSteps) {}
 
     /** Returns the IDs and URLs of the given clusters. */
     public static String describe(Map<URI, MemberList> others) {
@@ -438,7 +471,7 @@ public final class OtherClusters implements AutoCloseable {
                         null,
                         "count",
                         "With two live clusters, writes to the one that is eventually discarded are lost.",
-                        conflict.remedy()));
+                        NextStep.join(conflict.nextSteps())));
     }
 
     @Override

@@ -24,6 +24,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.NextStep;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -69,7 +70,7 @@ import org.slf4j.LoggerFactory;
 public final class RollbackDetector implements AutoCloseable {
 
     /** The command that accepts an intentional restore. */
-    public static final String ACCEPT_COMMAND = "etcd-agentctl accept-rollback --reason TEXT";
+    public static final String ACCEPT_COMMAND = "etcd-agentctl accept-rollback --reason 'restore accepted'";
 
     private static final Logger log = LoggerFactory.getLogger(RollbackDetector.class);
 
@@ -164,8 +165,7 @@ public final class RollbackDetector implements AutoCloseable {
                     + expected.observedAt()
                     + "), but a quorum read on " + detectedOn + " returned " + actual.describe() + " ("
                     + actual.observedAt()
-                    + "). Restarts are blocked. The writes may still exist in backups or on stopped members. To"
-                    + " continue without them, run: " + ACCEPT_COMMAND;
+                    + "). Restarts are blocked. The writes may still exist in backups or on stopped members.";
         }
     }
 
@@ -353,11 +353,9 @@ public final class RollbackDetector implements AutoCloseable {
         return persisted;
     }
 
-    /** Returns the commands that resolve the rollback of a member. */
-    static String remedy(String memberName) {
-        return "Replace " + memberName + ", which may be missing acknowledged writes and may have voted twice."
-                + " On its host, run 'etcd-agentctl diagnose', then 'etcd-agentctl stop', then 'etcd-agentctl recover'."
-                + " If the restore was intended, run instead: " + ACCEPT_COMMAND;
+    /** Returns the step that continues with the restored data. */
+    public static NextStep acceptStep(String purpose) {
+        return new NextStep(purpose, ACCEPT_COMMAND).onlyIf(NextStep.Condition.LOSS_ACCEPTED);
     }
 
     /** Returns the etcd key of the latest {@link Acceptance}. */
@@ -691,7 +689,10 @@ public final class RollbackDetector implements AutoCloseable {
         Mark atStartup = raftStart.toMark(formatTime(time.now()));
         if (atStartup.isMissingEntriesOf(previousMark) && !rollbacks.containsKey(id)) {
             Loss loss = new Loss(id.hex(), memberName(id), previousMark, atStartup, host);
-            log.error("{}. {}", loss.describeMemberLoss(), remedy(loss.memberName()));
+            log.error(
+                    "{}. {}",
+                    loss.describeMemberLoss(),
+                    NextStep.diagnose().on(loss.memberName()).text());
             rollbacks.put(id, loss);
         }
     }

@@ -57,7 +57,9 @@ public final class DisruptionRecord {
         public String describe() {
             // A stop or a reboot lock stays in the hook phase without running a hook, so the phase would be misleading.
             String phaseText = kind.needsExplicitStart() && phase == Phase.HOOK ? "" : ", phase " + phase.wireName();
-            return memberName + " (" + memberId + ") on " + host + " " + describeState() + " (since " + since
+            // A member that is being created has no ID yet, so the record contains its previous ID or a derived one.
+            String member = kind.createsNewMember() ? memberName : memberName + " (" + memberId + ")";
+            return member + " on " + host + " " + describeState() + " (since " + since
                     + ", operation " + operation + phaseText + ", requested by " + requestedBy
                     + (reason.isEmpty() ? "" : ", reason: " + reason) + ")";
         }
@@ -68,6 +70,9 @@ public final class DisruptionRecord {
             }
             if (kind == OperationKind.REMOVE) {
                 return "is removing another member";
+            }
+            if (kind == OperationKind.JOIN) {
+                return "is joining the cluster";
             }
             if (kind == OperationKind.LEAVE) {
                 return "is leaving the cluster";

@@ -22,8 +22,8 @@ final class ClusterEvidence {
         return ConditionResult.metIfPresent(findSplit(evidence).map(Conflict::cause));
     }
 
-    static List<String> splitRemedy(Evidence evidence) {
-        return findSplit(evidence).map(Conflict::remedy).stream().toList();
+    static List<NextStep> splitRemedy(Evidence evidence) {
+        return findSplit(evidence).map(Conflict::nextSteps).orElse(List.of());
     }
 
     private static Optional<Conflict> findSplit(Evidence evidence) {
@@ -39,7 +39,7 @@ final class ClusterEvidence {
         return describeMembers(evidence, MemberAdvice::describeFlapping);
     }
 
-    static List<String> flappingRemedy(Evidence evidence) {
+    static List<NextStep> flappingRemedy(Evidence evidence) {
         return collectSteps(evidence, MemberAdvice::flappingSteps);
     }
 
@@ -47,7 +47,7 @@ final class ClusterEvidence {
         return describeMembers(evidence, MemberAdvice::describeAbsence);
     }
 
-    static List<String> absenceRemedy(Evidence evidence) {
+    static List<NextStep> absenceRemedy(Evidence evidence) {
         return collectSteps(evidence, MemberAdvice::absenceSteps);
     }
 
@@ -58,11 +58,10 @@ final class ClusterEvidence {
                 .reduce((first, second) -> first + " " + second));
     }
 
-    private static List<String> collectSteps(
+    private static List<NextStep> collectSteps(
             Evidence evidence, BiFunction<ClusterView, Member, List<NextStep>> advisor) {
         return evidence.members().stream()
                 .flatMap(member -> advisor.apply(evidence.cluster(), member).stream())
-                .map(NextStep::text)
                 .toList();
     }
 
@@ -70,9 +69,9 @@ final class ClusterEvidence {
         return ConditionResult.metIfPresent(staleCaAdvice(evidence).map(TlsAdvice::cause));
     }
 
-    static List<String> staleCaRemedy(Evidence evidence) {
+    static List<NextStep> staleCaRemedy(Evidence evidence) {
         return staleCaAdvice(evidence)
-                .map(advice -> advice.remedy(evidence.node().unitName()))
+                .map(advice -> NextStep.manual(advice.remedy(evidence.node().unitName())))
                 .stream()
                 .toList();
     }

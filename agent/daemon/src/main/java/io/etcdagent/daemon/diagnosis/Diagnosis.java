@@ -11,6 +11,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.NextStep;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.EnumMap;
@@ -159,11 +160,11 @@ final class Diagnosis {
         }
         match.results()
                 .forEach(result -> reasons.add(result.isMet() ? result.message() : "Unconfirmed: " + result.message()));
-        List<String> steps = new ArrayList<>();
+        List<NextStep> steps = new ArrayList<>();
         failure.advice().forEach(advice -> steps.addAll(advice.steps(evidence)));
         String warning = failure.warning();
         if (failure.suggestStart() && canStart) {
-            steps.add(NextSteps.start(evidence));
+            steps.addAll(NextSteps.start(evidence));
         } else if (failure.suggestStart()) {
             warning = "Do not start etcd. Fix this before you replace the member, or the new member will fail too.";
         }

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.nio.file.Path;
@@ -170,6 +171,12 @@ record Evidence(
                 .replace("{stop}", node.manualCommands().stop())
                 .replace("{log}", node.manualCommands().log())
                 .replace("{settings}", node.manualCommands().settings());
+    }
+
+    NextStep expand(NextStep step) {
+        String command = step.command();
+        return new NextStep(
+                expand(step.purpose()), command == null ? null : expand(command), step.target(), step.condition());
     }
 
     /** The default precondition. Log lines are ignored while the member is healthy. */

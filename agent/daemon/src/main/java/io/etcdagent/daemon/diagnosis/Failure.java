@@ -3,6 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.diagnosis.Evidence.Condition;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.NextStep;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
@@ -72,7 +73,7 @@ record Failure(
     /** Produces next steps that depend on the evidence. */
     @FunctionalInterface
     interface Advice {
-        List<String> steps(Evidence evidence);
+        List<NextStep> steps(Evidence evidence);
     }
 
     /** Builds a catalog entry. */
@@ -136,7 +137,15 @@ record Failure(
             return this;
         }
 
-        Builder nextStep(String step) {
+        Builder manualStep(String action) {
+            return nextStep(NextStep.manual(action));
+        }
+
+        Builder nextStep(String purpose, String command) {
+            return nextStep(new NextStep(purpose, command));
+        }
+
+        Builder nextStep(NextStep step) {
             return nextStep(evidence -> List.of(step));
         }
 

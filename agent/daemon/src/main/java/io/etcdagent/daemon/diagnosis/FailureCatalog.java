@@ -22,6 +22,8 @@ import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.discovery.PeerUrlChange;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Scope;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -46,13 +48,14 @@ final class FailureCatalog {
             "Do not wipe or replace the member: its settings are the cause.";
     private static final String DO_NOT_REPLACE_INTACT_DATA =
             "Do not wipe or replace the member: its data is not the cause.";
-    private static final String ACCEPT_RESTORE =
-            "If the restore was intended and the restored members are running: " + RollbackDetector.ACCEPT_COMMAND;
+    private static final NextStep ACCEPT_RESTORE =
+            RollbackDetector.acceptStep("If the restore was intended and the restored members are running");
     private static final String DO_NOT_DISABLE_TLS = "Do not disable TLS or replace members because of this.";
     private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
     private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
     private static final String DO_NOT_ADD_AGAIN = "Do not add the member again.";
-    private static final String CHECK_DISK = "Check the kernel log for disk errors: dmesg -T | tail -50";
+    private static final NextStep CHECK_DISK =
+            new NextStep("Check the kernel log for disk errors", "dmesg -T | tail -50");
 
     static final List<Failure> ALL = List.of(
             // The unit
@@ -61,7 +64,7 @@ final class FailureCatalog {
                     .provenBy(Evidence::stoppedForMaintenance)
                     .describe("{member} was stopped for maintenance by this agent.")
                     .explain("The member stays down until an operator starts it.")
-                    .nextStep("Finish the maintenance.")
+                    .manualStep("Finish the maintenance.")
                     .suggestStart()
                     .build(
                             "Do not start {unit} with systemctl, because the disruption record would remain.",
@@ -69,14 +72,14 @@ final class FailureCatalog {
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
-                    .nextStep("Find out why it was masked, then run: systemctl unmask {quoted-unit}")
+                    .nextStep("Find out why it was masked, then run", "systemctl unmask {quoted-unit}")
                     .suggestStart()
                     .build("Do not unmask the unit while its data is under maintenance.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
                     .describe("systemd cannot find or load {unit}.")
-                    .nextStep("Check the unit: systemctl status {quoted-unit}")
-                    .nextStep(
+                    .nextStep("Check the unit", "systemctl status {quoted-unit}")
+                    .manualStep(
                             "If etcd runs in another unit, set ETCD_AGENT_UNIT in /etc/default/etcd-agent and restart etcd-agent.")
                     .build("Do not start etcd outside its unit.", NOT_RECOMMENDED),
             // Precedes the failures whose advice is to start etcd, because this member must not be started.
@@ -91,7 +94,8 @@ final class FailureCatalog {
                     .explain(
                             "The data directory was emptied, its volume is not mounted, or the settings point to another path.")
                     .nextStep(
-                            "If the volume is not mounted, mount it and diagnose again. To check: findmnt --target {data}")
+                            "If the volume is not mounted, mount it and diagnose again. To check",
+                            "findmnt --target {data}")
                     .build(
                             "Do not start etcd: without its data, it could bootstrap an empty cluster or vote twice.",
                             RECOMMENDED),
@@ -99,8 +103,9 @@ final class FailureCatalog {
                     .provenBy(Evidence::unitSetupFailed)
                     .describe("systemd could not execute etcd, so etcd has logged nothing.")
                     .nextStep(
-                            "Correct the setting, or create the missing path, user or group: systemctl cat {quoted-unit}")
-                    .nextStep("Reload the unit: systemctl daemon-reload")
+                            "Correct the setting, or create the missing path, user or group",
+                            "systemctl cat {quoted-unit}")
+                    .nextStep("Reload the unit", "systemctl daemon-reload")
                     .suggestStart()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.KILLED, BLOCKING)
@@ -108,7 +113,7 @@ final class FailureCatalog {
                     .provenBy(Evidence::unitKilled)
                     .describe("{member} is down because its process was killed.")
                     .explain("The SIGKILL came from another process or from the kernel's OOM killer.")
-                    .nextStep("Find the cause: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
+                    .nextStep("Find the cause", "journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .suggestStart()
                     .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
@@ -117,7 +122,7 @@ final class FailureCatalog {
                     .describe("systemd timed out waiting for {unit} to become ready.")
                     .explain(
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
-                    .nextStep("If other members are down too, run on their hosts: etcd-agentctl diagnose")
+                    .nextStep(NextSteps::diagnoseOthers)
                     .suggestStart()
                     .build("Do not wipe any data because of this.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_LIMIT, DEGRADED)
@@ -125,21 +130,21 @@ final class FailureCatalog {
                     .provenBy(unitResult("start-limit-hit"))
                     .describe("{unit} has reached its start limit, so systemd no longer restarts it.")
                     .explain("This is a consequence of repeated exits.")
-                    .nextStep("Find and fix the cause of the exits: {log}")
+                    .nextStep("Find and fix the cause of the exits", "{log}")
                     .suggestStart()
                     .build("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
                     .describe("{member} is down because {unit} was stopped externally or was never started.")
-                    .nextStep("Find out who stopped it: {status}")
+                    .nextStep("Find out who stopped it", "{status}")
                     .suggestStart()
                     .build("Do not replace a member that only needs to be started.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .describe("{member} is down and has not been started since its settings or files changed.")
-                    .nextStep("See why it exited before the change: {log}")
+                    .nextStep("See why it exited before the change", "{log}")
                     .suggestStart()
                     .build(
                             "Do not replace the member based on errors that were logged before the change.",
@@ -159,7 +164,8 @@ final class FailureCatalog {
                     .provenBy(Evidence::notServing, ExitEvidence::needsDataDirectorySetting)
                     .describe("No data directory is set, and etcd cannot create the default, {data}.")
                     .nextStep(
-                            "Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory: {settings}")
+                            "Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory",
+                            "{settings}")
                     .suggestStart()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_DIR_MISSING, FATAL)
@@ -168,7 +174,8 @@ final class FailureCatalog {
                     .unless(ExitEvidence::needsDataDirectorySetting)
                     .describe("etcd cannot create {data}.")
                     .nextStep(
-                            "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user: {settings}")
+                            "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user",
+                            "{settings}")
                     .suggestStart()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.ROLLED_BACK, FATAL)
@@ -181,7 +188,7 @@ final class FailureCatalog {
                     .describe("The data of {member} was rolled back and is missing acknowledged writes.")
                     .explain(
                             "The usual causes are a restored disk snapshot or backup, or a WAL that was truncated or not synced.")
-                    .nextStep("If the host or its disk was restored, do not restore another member in the same way.")
+                    .manualStep("If the host or its disk was restored, do not restore another member in the same way.")
                     .nextStep(ACCEPT_RESTORE)
                     .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
@@ -205,7 +212,7 @@ final class FailureCatalog {
                     .describe("The WAL of {member} is corrupt.")
                     .explain("etcd can repair only a torn write at the end of the WAL.")
                     .nextStep(CHECK_DISK)
-                    .nextStep("Inspect the WAL: etcd-agentctl wal summary --dir {data}")
+                    .nextStep("Inspect the WAL", "etcd-agentctl wal summary --dir {data}")
                     .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.WAL_MISSING, FATAL)
                     .logPatterns(
@@ -214,7 +221,7 @@ final class FailureCatalog {
                     .provenBy(Evidence::notServing, DiskEvidence::walIncomplete)
                     .describe("A WAL segment of {member} is missing.")
                     .explain("No segment continues from the latest snapshot.")
-                    .nextStep("If the WAL files were deleted or moved, check whether they can be restored.")
+                    .manualStep("If the WAL files were deleted or moved, check whether they can be restored.")
                     .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.DATABASE_BEHIND_SNAPSHOT, FATAL)
                     .logPatterns("failed to recover v3 backend from snapshot")
@@ -225,7 +232,7 @@ final class FailureCatalog {
                     .preconditions(Evidence::notServing, DiskEvidence::dataPresent)
                     .describe("The database file of {member} is missing or older than its latest snapshot.")
                     .explain("The usual causes are a power failure or a file that was removed or restored.")
-                    .nextStep("Check its revision: etcd-agentctl db meta --file {database}")
+                    .nextStep("Check its revision", "etcd-agentctl db meta --file {database}")
                     .build("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
                     .logPatterns("open [^\"]*/member/[^\"]*: permission denied")
@@ -241,8 +248,9 @@ final class FailureCatalog {
                     .explain(
                             "The owner, the mode or a security module denies access. Files copied by root are owned by root.")
                     .nextStep(
-                            "Compare the owner with the unit's user: ls -lnR {data} | head -30; systemctl show -p User {quoted-unit}")
-                    .nextStep("Change the owner to etcd's user with chown -R.")
+                            "Compare the owner with the unit's user",
+                            "ls -lnR {data} | head -30; systemctl show -p User {quoted-unit}")
+                    .manualStep("Change the owner to etcd's user with chown -R.")
                     .suggestStart()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FULL, FATAL)
@@ -250,7 +258,7 @@ final class FailureCatalog {
                     .preconditions(DiskEvidence::diskFull)
                     .provenBy(Evidence::notServing, DiskEvidence::diskFull)
                     .describe("The file system of {data} is full.")
-                    .nextStep("Free space by deleting files that do not belong to etcd. To check: df -h {data}")
+                    .nextStep("Free space by deleting files that do not belong to etcd. To check", "df -h {data}")
                     .suggestStart()
                     .build("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FAILING, FATAL)
@@ -258,7 +266,7 @@ final class FailureCatalog {
                     .unless(ExitEvidence::cannotCreateDataDirectory)
                     .describe("The disk that holds {data} is failing.")
                     .nextStep(CHECK_DISK)
-                    .nextStep("Repair or replace the disk, then run: etcd-agentctl diagnose")
+                    .nextStep("Repair or replace the disk, then run", "etcd-agentctl diagnose")
                     .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
                     .logPatterns("db file is flocked by another process, or taking too long")
@@ -267,7 +275,7 @@ final class FailureCatalog {
                     .describe(
                             "Another process, such as a second etcd or a tool, has locked the database file of {member}.")
                     .explain("etcd waits for the lock indefinitely.")
-                    .nextStep("Find the process and stop it: fuser -v {database}")
+                    .nextStep("Find the process and stop it", "fuser -v {database}")
                     .build(
                             "Do not move or delete the file: the lock is released when the process exits.",
                             NOT_RECOMMENDED),
@@ -282,37 +290,42 @@ final class FailureCatalog {
                     .provenBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
                     .describe("The database file of {member} is corrupt.")
                     .nextStep(CHECK_DISK)
-                    .nextStep("Inspect the file: etcd-agentctl db check --file {database}")
+                    .nextStep("Inspect the file", "etcd-agentctl db check --file {database}")
                     .build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
             failure(DiagnosisId.CORRUPT_AT_START, FATAL)
                     .logPatterns("checkInitialHashKV failed", "found data inconsistency with peers")
                     .describe(
                             "{member} does not start because its data differs from that of its peers at the same revision.")
                     .explain("etcd compares hashes at startup (--experimental-initial-corrupt-check).")
-                    .nextStep("Compare the other members, using the same --rev for all: {etcdctl} endpoint hashkv")
-                    .nextStep("If they agree: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
+                    .nextStep("Compare the other members, using the same --rev for all", "{etcdctl} endpoint hashkv")
+                    .nextStep(new NextStep(
+                                    "If they agree",
+                                    "etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
+                            .optional())
                     .build("Do not disable the check to start etcd.", OPERATOR_DECISION),
 
             // Binary, settings and addresses
             failure(DiagnosisId.PORT_IN_USE, FATAL)
                     .logPatterns("bind: address already in use")
                     .describe("Another process is already listening on an address of {member}.")
-                    .nextStep("Find the process: ss -ltnp")
-                    .nextStep("Stop that process, or change etcd's listen URLs: {settings}")
+                    .nextStep("Find the process", "ss -ltnp")
+                    .nextStep("Stop that process, or change etcd's listen URLs", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.ADDRESS_NOT_AVAILABLE, FATAL)
                     .logPatterns("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
                     .describe("{member} is configured to listen on an address that this host does not have.")
-                    .nextStep("List the host's addresses: ip -br address")
-                    .nextStep("Correct etcd's listen and advertise URLs: {settings}")
-                    .nextStep("If the peer URL has changed, update the member list: " + PeerUrlChange.UPDATE_COMMAND)
+                    .nextStep("List the host's addresses", "ip -br address")
+                    .nextStep("Correct etcd's listen and advertise URLs", "{settings}")
+                    .nextStep(new NextStep(
+                                    "If the peer URL has changed, update the member list", PeerUrlChange.UPDATE_COMMAND)
+                            .optional())
                     .suggestStart()
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)
                     .logPatterns("PEM inputs may have been switched")
                     .describe("The certificate and key files of {member} are swapped.")
-                    .nextStep("Swap --cert-file and --key-file: {settings}")
+                    .nextStep("Swap --cert-file and --key-file", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
@@ -321,7 +334,7 @@ final class FailureCatalog {
                     .describe("{member} is configured to listen on an HTTPS URL but has no certificate for it.")
                     .explain(
                             "In a config file, the keys are cert-file and key-file under both client-transport-security and peer-transport-security. etcd ignores other names.")
-                    .nextStep("Set the certificate and the key: {settings}")
+                    .nextStep("Set the certificate and the key", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
@@ -331,7 +344,7 @@ final class FailureCatalog {
                     .describe("The WAL directory of {member} is a mount point.")
                     .explain(
                             "etcd creates the directory under a temporary name and renames it, which fails for a mount point.")
-                    .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume: {settings}")
+                    .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume", "{settings}")
                     .suggestStart()
                     .build("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
             failure(DiagnosisId.TLS_FILES, FATAL)
@@ -342,14 +355,14 @@ final class FailureCatalog {
                     .logPatterns("tls: failed to find any PEM data")
                     .logPatterns("could not get certs")
                     .describe("A certificate or key file of etcd is missing or unreadable, or the key does not match.")
-                    .nextStep("Check the configured files, and make them readable by etcd's user: {settings}")
+                    .nextStep("Check the configured files, and make them readable by etcd's user", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logPatterns("couldn't find local name \\\\?\"[^\"]*\\\\?\" in the initial cluster configuration")
                     .describe("ETCD_NAME does not appear in ETCD_INITIAL_CLUSTER.")
-                    .nextStep("List the member names: etcd-agentctl members")
-                    .nextStep("Correct the settings: {settings}")
+                    .nextStep("List the member names", "etcd-agentctl members")
+                    .nextStep("Correct the settings", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, FATAL)
@@ -358,16 +371,16 @@ final class FailureCatalog {
                     .logPatterns("failed to resolve .* to match --initial-cluster")
                     .describe(
                             "ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
-                    .nextStep("On another node, list the peer URLs: etcdctl member list")
-                    .nextStep("Correct the settings: {settings}")
+                    .nextStep("List the peer URLs", "{etcdctl} member list")
+                    .nextStep("Correct the settings", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("A host name in the peer URLs of {member} does not resolve.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
-                    .nextStep("Test the name: getent hosts NAME")
-                    .nextStep("Correct DNS, /etc/hosts or the URL: {settings}")
+                    .nextStep("Test the name", "getent hosts NAME")
+                    .nextStep("Correct DNS, /etc/hosts or the URL", "{settings}")
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.V2_LEFTOVERS, FATAL)
                     .logPatterns("detected disallowed v2 WAL")
@@ -375,9 +388,11 @@ final class FailureCatalog {
                     .logPatterns("illegal v2store content")
                     .describe("This etcd version does not start because the WAL of {member} contains v2 API data.")
                     .explain("etcd 3.6 removed the v2 store and rejects data that it cannot migrate.")
-                    .nextStep(
-                            "If a rolling restart is upgrading the cluster, abort it first: etcd-agentctl rollout abort")
-                    .nextStep("Reinstall the previous etcd version on this host, which can use the existing data.")
+                    .nextStep(new NextStep(
+                                    "If a rolling restart is upgrading the cluster, abort it first",
+                                    "etcd-agentctl rollout abort")
+                            .optional())
+                    .manualStep("Reinstall the previous etcd version on this host, which can use the existing data.")
                     .suggestStart()
                     .build(
                             "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide).",
@@ -388,8 +403,8 @@ final class FailureCatalog {
                     .logPatterns("incompatible with current running cluster")
                     .describe("The installed etcd is older than the cluster version.")
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
-                    .nextStep("Compare the versions: etcd --version; etcd-agentctl members")
-                    .nextStep("Install the version that the other members run.")
+                    .nextStep("Compare the versions", "etcd --version; etcd-agentctl members")
+                    .manualStep("Install the version that the other members run.")
                     .suggestStart()
                     .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
 
@@ -398,7 +413,7 @@ final class FailureCatalog {
                     .logPatterns("unexpected removal of unknown (?:remote )?peer")
                     .describe("This etcd version crashes when it applies a member removal a second time.")
                     .explain("This is a bug in etcd 3.3 and 3.5.0 (etcd-io/etcd#13119). The data is intact.")
-                    .nextStep("Install a newer patch version, which can use the existing data.")
+                    .manualStep("Install a newer patch version, which can use the existing data.")
                     .suggestStart()
                     .build("Do not replace the member before you have tried the upgrade.", OPERATOR_DECISION),
             failure(DiagnosisId.REMOVED, FATAL)
@@ -407,15 +422,18 @@ final class FailureCatalog {
                     .definedBy(Evidence::notServing, not(Evidence::inMemberList))
                     .describe("{member} was removed from the cluster and cannot rejoin with the same ID.")
                     .explain("A removed member exits with status 0, and systemd may keep restarting it.")
-                    .nextStep("If the removal was intended: etcd-agentctl leave")
+                    .nextStep(new NextStep("If the removal was intended", "etcd-agentctl leave").optional())
                     .build("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
             failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
                     .logPatterns("error validating peerURLs .*member count is unequal")
                     .describe("ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
                     .explain("A joining member compares the two, including members that were added but never started.")
-                    .nextStep("Compare them: etcd-agentctl members; {settings}")
-                    .nextStep(
-                            "List every member in the setting, or remove an obsolete member. On the host of a healthy member: etcd-agentctl remove MEMBER")
+                    .nextStep("Compare them", "etcd-agentctl members; {settings}")
+                    .nextStep(new NextStep(
+                                    "List every member in the setting. To remove an obsolete member instead",
+                                    "etcd-agentctl remove MEMBER")
+                            .on(Scope.HEALTHY_HOST)
+                            .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
                     .logPatterns("PeerURLs: no match found for existing member")
@@ -423,18 +441,21 @@ final class FailureCatalog {
                     .logPatterns("error validating peerURLs ")
                     .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
                     .explain("A joining member resolves the host names and compares every URL.")
-                    .nextStep("Compare them: {settings}; {etcdctl} member list")
-                    .nextStep("Correct the settings. If another member has a new address, run on its host: "
-                            + PeerUrlChange.UPDATE_COMMAND)
+                    .nextStep("Compare them", "{settings}; {etcdctl} member list")
+                    .nextStep(new NextStep(
+                                    "Correct the settings. If another member has a new address, run on its host",
+                                    PeerUrlChange.UPDATE_COMMAND)
+                            .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
                     .logPatterns("cannot fetch cluster info from peer urls")
                     .logPatterns("could not retrieve cluster information from the given (?i:urls)")
                     .describe("{member} cannot join because none of its peers is reachable.")
                     .explain("A member without a WAL must fetch the member list from a peer.")
-                    .nextStep("Check the firewall, and run on the other hosts: etcd-agentctl health")
-                    .nextStep("Test the connection from this host: curl -k https://PEER:2380/members")
-                    .nextStep("Read etcd's log: {log}")
+                    .nextStep(new NextStep("Check the firewall. To check the peers", "etcd-agentctl health")
+                            .on(Scope.OTHER_HOSTS))
+                    .nextStep("Test the connection from this host", "curl -k https://PEER:2380/members")
+                    .nextStep("Read etcd's log", "{log}")
                     .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
@@ -475,9 +496,11 @@ final class FailureCatalog {
                     .describe("The other members expect a different member at this node's peer URL.")
                     .explain(
                             "A member that was removed and added again has a new ID. etcd starts with the wrong ID if it uses the old data or the data of another member.")
-                    .nextStep("Compare the IDs: etcd-agentctl members; {log}")
-                    .nextStep(
-                            "If the data is wrong, restore this node's data or replace the member: {stop}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
+                    .nextStep("Compare the IDs", "etcd-agentctl members; {log}")
+                    .nextStep(new NextStep(
+                                    "If the data is wrong, restore this node's data or replace the member",
+                                    "{stop}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
+                            .onlyIf(NextStep.Condition.LOSS_ACCEPTED))
                     .build("Do not run two members on copies of the same data.", OPERATOR_DECISION),
             failure(DiagnosisId.MEMBER_NOT_STARTED, DEGRADED)
                     .logPatterns("re-configuration failed due to not enough started members")
@@ -495,12 +518,14 @@ final class FailureCatalog {
                     .preconditions(Evidence::anyRunningMemberNotServing)
                     .provenBy(Evidence::certificateInvalid)
                     .describe("A certificate has expired or is not yet valid.")
-                    .nextStep("On each host, find the certificate files: {settings}")
-                    .nextStep("Check their validity periods: openssl x509 -in FILE -noout -dates")
-                    .nextStep("Check the clock: date -u")
-                    .nextStep("Renew the certificate. etcd loads it for new connections without a restart.")
-                    .nextStep(
-                            "If the CA has expired, replace all files, then run on all hosts at once: systemctl restart {quoted-unit}")
+                    .nextStep("On each host, find the certificate files", "{settings}")
+                    .nextStep("Check their validity periods", "openssl x509 -in FILE -noout -dates")
+                    .nextStep("Check the clock", "date -u")
+                    .manualStep("Renew the certificate. etcd loads it for new connections without a restart.")
+                    .nextStep(new NextStep(
+                                    "If the CA has expired, replace all files, then run on all hosts at once",
+                                    "systemctl restart {quoted-unit}")
+                            .optional())
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_AUTHORITY, BLOCKING)
                     .logPatterns("certificate signed by unknown authority", "tls: unknown certificate authority")
@@ -508,9 +533,9 @@ final class FailureCatalog {
                     .unless(ClusterEvidence::staleCa)
                     .describe("A certificate was issued by a CA that the other side does not trust.")
                     .explain("etcd reads its trusted CA file only at startup.")
-                    .nextStep("On each host, find the certificate files: {settings}")
-                    .nextStep("Verify them: openssl verify -CAfile TRUSTED-CA CERT")
-                    .nextStep("If the CA was replaced, restore the previous files on all hosts. "
+                    .nextStep("On each host, find the certificate files", "{settings}")
+                    .nextStep("Verify them", "openssl verify -CAfile TRUSTED-CA CERT")
+                    .manualStep("If the CA was replaced, restore the previous files on all hosts. "
                             + TlsAdvice.CA_ROTATION_STEPS)
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_NAMES, BLOCKING)
@@ -520,8 +545,8 @@ final class FailureCatalog {
                     .logPatterns("tls: .* does not match any of DNSNames")
                     .preconditions(Evidence::anyRunningMemberNotServing)
                     .describe("A certificate does not cover the host name or address of its member.")
-                    .nextStep("List the covered names: openssl x509 -in FILE -noout -ext subjectAltName")
-                    .nextStep("Reissue the certificate with every name and address of the member.")
+                    .nextStep("List the covered names", "openssl x509 -in FILE -noout -ext subjectAltName")
+                    .manualStep("Reissue the certificate with every name and address of the member.")
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.TLS_REJECTED, DEGRADED)
                     .logPatterns("rejected connection.*(?:tls|x509|remote error)")
@@ -532,7 +557,8 @@ final class FailureCatalog {
                     .describe("TLS connections from peers or clients are failing.")
                     .explain("One side rejects the certificate of the other and logs the reason.")
                     .nextStep(
-                            "Read the logs of the other members, and check all certificate dates: openssl x509 -in FILE -noout -dates")
+                            "Read the logs of the other members, and check all certificate dates",
+                            "openssl x509 -in FILE -noout -dates")
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
             // Cluster state and performance
@@ -553,7 +579,8 @@ final class FailureCatalog {
                     .describe("Cannot determine whether the cluster has a quorum: no voter serves this agent.")
                     .explain("A member that rejects this agent or is unreachable from it may still serve clients.")
                     .nextStep(
-                            "If members reject this agent, check its certificate and credentials: etcd-agent --check-config")
+                            "If members reject this agent, check its certificate and credentials",
+                            "etcd-agent --check-config")
                     .nextStep(NextSteps::restoreQuorum)
                     .build(
                             "Do not rebuild the cluster until you have confirmed that its quorum is lost.",
@@ -569,13 +596,18 @@ final class FailureCatalog {
                     .unless(Evidence::noServingVoter)
                     .describe(
                             "The members have inconsistent data, and etcd rejects writes until the CORRUPT alarm is disarmed.")
-                    .nextStep("Compare the members: {etcdctl} endpoint hashkv")
-                    .nextStep("If one member differs from the majority, run on its host: {stop}")
-                    .nextStep("When all running members agree: {etcdctl} alarm disarm")
-                    .nextStep(
-                            "Replace the stopped member. On its host: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
-                    .nextStep(
-                            "If there is no majority, stop all members except the one that you trust, and run on its host: etcd-agentctl rebuild --dry-run")
+                    .nextStep("Compare the members", "{etcdctl} endpoint hashkv")
+                    .nextStep(new NextStep("If one member differs from the majority, run on its host", "{stop}")
+                            .optional())
+                    .nextStep(new NextStep("When all running members agree", "{etcdctl} alarm disarm").optional())
+                    .nextStep(new NextStep(
+                                    "Replace the stopped member. On its host",
+                                    "etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
+                            .optional())
+                    .nextStep(new NextStep(
+                                    "If there is no majority, stop all members except the one that you trust, and run on its host",
+                                    "etcd-agentctl rebuild --dry-run")
+                            .optional())
                     .build("Do not disarm the alarm while the inconsistent member is running.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_SPACE, BLOCKING)
                     .logPatterns("mvcc: database space exceeded")
@@ -585,13 +617,13 @@ final class FailureCatalog {
                     .unless(Evidence::noServingVoter)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
                     .nextStep(NextSteps::repairOthersFirst)
-                    .nextStep("Preview the compaction and defragmentation: etcd-agentctl alarms clear --dry-run")
-                    .nextStep("Clear the alarm: etcd-agentctl alarms clear")
+                    .nextStep("Preview the compaction and defragmentation", "etcd-agentctl alarms clear --dry-run")
+                    .nextStep("Clear the alarm", "etcd-agentctl alarms clear")
                     .build("Do not raise the quota until you know what uses the space.", NOT_RECOMMENDED),
             failure(DiagnosisId.MEMBER_ABSENT, DEGRADED)
                     .provenBy(ClusterEvidence::memberAbsent)
                     .describe("Another member has been down for a long time, which blocks restarts.")
-                    .nextStep("If its host is running, run there: etcd-agentctl diagnose")
+                    .nextStep(NextSteps::diagnoseOthers)
                     .nextStep(ClusterEvidence::absenceRemedy)
                     .build("Do not remove a member that only needs to be started.", NOT_RECOMMENDED),
             failure(DiagnosisId.MEMBER_FLAPPING, DEGRADED)
@@ -602,8 +634,8 @@ final class FailureCatalog {
             failure(DiagnosisId.CLOCK_DRIFT, HINT)
                     .logPatterns("prober found high clock drift", "the clock difference against peer .* is too high")
                     .describe("The clocks of this host and a peer differ by more than 1 s.")
-                    .nextStep("On both hosts, check the time synchronization: timedatectl")
-                    .nextStep("If they use chrony: chronyc tracking")
+                    .nextStep("On both hosts, check the time synchronization", "timedatectl")
+                    .nextStep("If they use chrony", "chronyc tracking")
                     .build("Do not step the clock of the leader.", NOT_RECOMMENDED),
             failure(DiagnosisId.PEER_UNREACHABLE, HINT)
                     .logPatterns(
@@ -611,7 +643,7 @@ final class FailureCatalog {
                     .preconditions(Evidence::otherMemberNotServing)
                     .unless(Evidence::noServingVoter, ClusterEvidence::memberAbsent)
                     .describe("etcd cannot reach another member.")
-                    .nextStep("On that member's host: etcd-agentctl diagnose")
+                    .nextStep(NextSteps::diagnoseOthers)
                     .build("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
             failure(DiagnosisId.SLOW_DISK, HINT)
                     .logPatterns("failed to send out heartbeat on time")
@@ -621,8 +653,8 @@ final class FailureCatalog {
                     .logPatterns("took too long \\(.*\\) to execute")
                     .unless(Evidence::noServingVoter, ClusterEvidence::memberFlapping)
                     .describe("The disk or CPU of this host is too slow for etcd.")
-                    .nextStep("Check the disk load: iostat -x 1 5")
-                    .nextStep("Move other workloads off this disk, or move etcd to a faster disk.")
+                    .nextStep("Check the disk load", "iostat -x 1 5")
+                    .manualStep("Move other workloads off this disk, or move etcd to a faster disk.")
                     .build("Do not restart members because of this: elections add more load.", NOT_RECOMMENDED),
 
             // Exits without a more specific diagnosis
@@ -630,27 +662,29 @@ final class FailureCatalog {
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
                     .describe("etcd exited before opening its data, so the cause is in its settings or on its host.")
-                    .nextStep("Correct the problem that the log line reports: {settings}")
+                    .nextStep("Correct the problem that the log line reports", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::crashedWhileLoadingData)
                     .describe("etcd crashed while loading the data of {member}, so the data is the likely cause.")
-                    .nextStep(
+                    .manualStep(
                             "If etcd was just upgraded, reinstall the previous version instead of replacing the member.")
-                    .nextStep("Check the database file: etcd-agentctl db check --file {database}")
-                    .nextStep(
-                            "Replace the member: etcd-agentctl recover --override data-unusable --reason 'crash at start'")
+                    .nextStep("Check the database file", "etcd-agentctl db check --file {database}")
+                    .nextStep(new NextStep(
+                                    "Replace the member",
+                                    "etcd-agentctl recover --override data-unusable --reason 'crash at start'")
+                            .onlyIf(NextStep.Condition.LOSS_ACCEPTED))
                     .build(DO_NOT_WIPE, OPERATOR_DECISION),
             failure(DiagnosisId.UNKNOWN_ERROR, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedWithError)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
                     .describe("{member} exited with an unrecognized error.")
-                    .nextStep("If the log line names a setting, correct it: {settings}")
-                    .nextStep("Read the preceding lines: {log}")
-                    .nextStep(
+                    .nextStep("If the log line names a setting, correct it", "{settings}")
+                    .nextStep("Read the preceding lines", "{log}")
+                    .manualStep(
                             "Search etcd's issue tracker for the error. A newer patch version may start with the same data.")
                     .suggestStart()
                     .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));

@@ -74,7 +74,7 @@ public final class NextStartDiagnosis {
                     finding.message(),
                     null,
                     List.of(),
-                    List.of(finding.remedy()),
+                    finding.nextSteps(),
                     "Do not delete that directory: without data, etcd could bootstrap a new cluster.",
                     RecoveryAdvice.RECOMMENDED);
         }
@@ -84,7 +84,7 @@ public final class NextStartDiagnosis {
                 finding.message(),
                 null,
                 List.of(),
-                List.of(finding.remedy()),
+                finding.nextSteps(),
                 finding.blocksRestart()
                         ? "Do not start or restart etcd, or reboot this host, until this is fixed."
                         : "Do not replace the member because of this.",

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
@@ -9,6 +10,9 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.NextStep.Scope;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -20,6 +24,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Next steps that depend on the state of the cluster. If there are several problems, the steps are ordered so that no
@@ -28,14 +33,20 @@ import java.util.stream.Collectors;
 final class NextSteps {
 
     private static final String RECOVER = "etcd-agentctl recover";
+    private static final String START = "etcd-agentctl start";
+    private static final String DIAGNOSE = "etcd-agentctl diagnose";
 
     private NextSteps() {}
 
     /** Suggests a start, unless it could bootstrap an empty cluster or revive one that was rebuilt. */
-    static String start(Evidence evidence) {
+    static List<NextStep> start(Evidence evidence) {
         if (OtherClusters.findSuccessor(evidence.cluster()).isPresent()) {
-            return "Another cluster has replaced this one. To return to this cluster, stop etcd on the hosts of the other one, then run 'etcd-agentctl start' here. To join the other cluster: "
-                    + OtherClusters.JOIN_COMMAND;
+            return List.of(
+                    new NextStep("Another cluster has replaced this one. To join it", OtherClusters.JOIN_COMMAND),
+                    new NextStep(
+                                    "To return to this cluster instead, stop etcd on the hosts of the other one, then run",
+                                    START)
+                            .optional());
         }
         if (!DiskEvidence.dataPresent(evidence).isUnmet()) {
             // While the agent verifies a start, it retries automatically and refuses another start.
@@ -44,106 +55,131 @@ final class NextSteps {
                     && operation.state() == OperationState.RUNNING
                     && operation.phase() == Phase.VERIFY
                     && operation.kind() != OperationKind.REBUILD;
-            return retrying
-                    ? "Wait for the agent to start etcd automatically. To check: etcd-agentctl status"
-                    : "Start etcd: etcd-agentctl start";
+            return List.of(
+                    retrying
+                            ? new NextStep(
+                                    "Wait for the agent to start etcd automatically. To check", "etcd-agentctl status")
+                            : new NextStep("Start etcd", START));
         }
         return evidence.previouslyJoined().isMet()
-                ? "Check again: etcd-agentctl diagnose"
-                : "{data} contains no data. If this host was a member, replace it with '" + RECOVER
-                        + "'. If it is new, add it to a cluster with 'etcd-agentctl join ENDPOINT'. Only if you intend to create a new cluster: systemctl start --no-block {quoted-unit}";
+                ? List.of(new NextStep("Check again", DIAGNOSE))
+                : List.of(
+                        MemberAdvice.joinStep(evidence.cluster().servingVoters()),
+                        new NextStep("If this host was a member and {data} has lost its data", RECOVER).optional(),
+                        new NextStep(
+                                        "Only if you intend to create a new cluster",
+                                        "systemctl start --no-block {quoted-unit}")
+                                .optional());
     }
 
     /**
      * Returns the options for a member with committed entries that the serving cluster lacks, as after
      * force-new-cluster on a stale member.
      */
-    static List<String> keepOrReplace(Evidence evidence) {
-        String servingNames =
-                evidence.cluster().servingVoters().stream().map(Member::name).collect(Collectors.joining(", "));
-        List<String> steps = new ArrayList<>(List.of(
-                "This member has writes that the cluster lacks. To keep them and lose the cluster's later writes, run on "
-                        + servingNames + ": systemctl stop {quoted-unit}",
-                "Once those members are stopped, run on this host: etcd-agentctl rebuild",
-                "To discard this member's writes instead, follow the remaining steps."));
-        steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes discarded'"));
+    static List<NextStep> keepOrReplace(Evidence evidence) {
+        List<String> servingHosts = evidence.cluster().servingVoters().stream()
+                .map(Member::hostName)
+                .toList();
+        List<NextStep> steps = new ArrayList<>(List.of(
+                new NextStep(
+                                "This member has writes that the cluster lacks. To keep them and lose the cluster's later writes",
+                                "systemctl stop {quoted-unit}")
+                        .on(servingHosts)
+                        .optional(),
+                new NextStep("Once those members are stopped, run on this host", "etcd-agentctl rebuild").optional(),
+                NextStep.manual("To discard this member's writes instead, follow the remaining steps.")));
+        steps.addAll(discard(evidence, "writes discarded"));
         return steps;
     }
 
     /** Returns the steps that replace a local member with unusable data. */
-    static List<String> replace(Evidence evidence) {
+    static List<NextStep> replace(Evidence evidence) {
         return replace(evidence, RECOVER);
     }
 
-    /** The data of a stray member is intact and may contain unique writes, so the operator must override a gate. */
-    static List<String> replaceStrayMember(Evidence evidence) {
-        return replace(evidence, RECOVER + " --override data-unusable --reason 'stray cluster'");
+    static List<NextStep> replaceStrayMember(Evidence evidence) {
+        return discard(evidence, "stray cluster");
     }
 
-    private static List<String> replace(Evidence evidence, String command) {
+    /** Intact data may contain unique writes, so the operator must override a gate to replace the member. */
+    private static List<NextStep> discard(Evidence evidence, String reason) {
+        return replace(evidence, RECOVER + " --override data-unusable --reason " + ShellWords.quote(reason)).stream()
+                .map(step -> step.condition() == null ? step.onlyIf(Condition.LOSS_ACCEPTED) : step)
+                .toList();
+    }
+
+    private static List<NextStep> replace(Evidence evidence, String command) {
         ClusterView cluster = evidence.cluster();
         MemberList list = cluster.members().orElse(null);
         if (list == null) {
             return List.of(
-                    "No member list is available. On the other members' hosts: etcd-agentctl diagnose",
-                    "If this host is not a member yet, add it to a cluster: etcd-agentctl join ENDPOINT");
+                    new NextStep("No member list is available. To check the other members", DIAGNOSE)
+                            .on(Scope.OTHER_HOSTS),
+                    MemberAdvice.joinStep(List.of()));
         }
         List<Member> otherMembers = list.members().stream()
                 .filter(member -> !evidence.isLocal(member))
                 .toList();
         if (otherMembers.stream().allMatch(Member::learner)) {
-            return List.of(
-                    "This is the only voter. To restore a backup and lose all later writes: etcd-agentctl rebuild --backup FILE");
+            return List.of(new NextStep(
+                            "This is the only voter. To restore a backup and lose all later writes",
+                            "etcd-agentctl rebuild --backup FILE")
+                    .onlyIf(Condition.LOSS_ACCEPTED));
         }
-        Optional<String> joinStep = joinOtherCluster(evidence);
-        if (joinStep.isPresent()) {
-            return List.of(joinStep.get());
+        List<NextStep> joinSteps = joinOtherCluster(evidence);
+        if (!joinSteps.isEmpty()) {
+            return joinSteps;
         }
-        List<String> steps = new ArrayList<>();
+        List<NextStep> steps = new ArrayList<>();
         long healthyVoters = otherMembers.stream()
                 .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
         if (isRunning(evidence) && !isNeededForQuorum(evidence, list)) {
-            steps.add("Stop etcd: {stop}");
+            steps.add(new NextStep("Stop etcd", "{stop}"));
         }
         if (cluster.servingVoters().isEmpty()) {
-            steps.add(
-                    "A replacement requires a quorum. Wait if the other members can restore it. Otherwise, on the host with the latest data: etcd-agentctl rebuild --dry-run");
-            steps.add("Once there is a quorum, replace this member: " + command);
+            steps.add(rebuild("A replacement requires a quorum. Wait if the other members can restore it. Otherwise"));
+            steps.add(new NextStep("Once there is a quorum, replace this member", command));
             return steps;
         }
         if (healthyVoters < list.quorum()) {
-            steps.add("A replacement requires " + list.quorum() + " other healthy voters (available: " + healthyVoters
-                    + ").");
+            steps.add(NextStep.manual("A replacement requires " + list.quorum() + " other healthy voters (available: "
+                    + healthyVoters + ")."));
             if (otherMembers.stream().anyMatch(member -> !cluster.isServing(member))) {
-                steps.add("If possible, start the other members with their data. On " + unhealthyPeerLabels(evidence)
-                        + ": etcd-agentctl diagnose");
+                steps.add(diagnoseUnhealthyPeers(evidence, "To start the other members with their data if possible"));
             }
             // The cluster has a quorum, so some serving voters were rolled back. Replacing one requires the others
             // to be healthy, which would deadlock.
-            steps.add("To continue with the data of the serving members, run on one of their hosts: "
-                    + RollbackDetector.ACCEPT_COMMAND);
-            steps.add("Check again on this host: etcd-agentctl diagnose");
+            steps.add(RollbackDetector.acceptStep("To continue with the data of the serving members")
+                    .on(cluster.servingVoters().get(0).hostName()));
+            steps.add(new NextStep("Check again on this host", DIAGNOSE));
             return steps;
         }
         otherMembers.stream()
                 .filter(member -> member.learner() || !member.isStarted())
                 .filter(member -> !evidence.hasLocalPeerUrl(member))
-                .forEach(member -> steps.add(resolveJoiningMember(evidence, member)));
+                .forEach(member -> steps.addAll(resolveJoiningMember(evidence, member)));
         if (Evidence.alarmActive("CORRUPT").evaluate(evidence).isMet()) {
-            steps.add("The CORRUPT alarm blocks the recovery. Compare the other members: {etcdctl} endpoint hashkv");
-            steps.add("Only if all hashes are equal: {etcdctl} alarm disarm");
+            steps.add(new NextStep(
+                    "The CORRUPT alarm blocks the recovery. Compare the other members", "{etcdctl} endpoint hashkv"));
+            steps.add(new NextStep("Only if all hashes are equal", "{etcdctl} alarm disarm").optional());
         }
         if (Evidence.alarmActive("NOSPACE").evaluate(evidence).isMet()) {
             // etcd rejects the lease for the restart lock, and clearing the alarm requires every listed member.
             evidence.localMember()
-                    .ifPresent(local -> steps.add("The NOSPACE alarm blocks the recovery and cannot be cleared while"
-                            + " this member is listed. Remove it: {etcdctl} member remove "
-                            + local.id().hex()));
-            steps.add("On the host of a healthy member: etcd-agentctl alarms clear");
+                    .ifPresent(local -> steps.add(new NextStep(
+                            "The NOSPACE alarm blocks the recovery and cannot be cleared while this member is listed. Remove it",
+                            "{etcdctl} member remove " + local.id().hex())));
+            steps.add(NextStep.run("etcd-agentctl alarms clear").on(Scope.HEALTHY_HOST));
         }
-        steps.add("Replace the member (its old data is kept): " + command);
+        steps.add(new NextStep("Replace the member (its old data is kept)", command));
         return steps;
+    }
+
+    private static NextStep rebuild(String purpose) {
+        return new NextStep(purpose, "etcd-agentctl rebuild --dry-run")
+                .on(Scope.LATEST_DATA)
+                .onlyIf(Condition.QUORUM_LOST);
     }
 
     private static boolean isRunning(Evidence evidence) {
@@ -155,26 +191,35 @@ final class NextSteps {
         return servingVoters.stream().anyMatch(evidence::isLocal) && servingVoters.size() <= list.quorum();
     }
 
-    private static String resolveJoiningMember(Evidence evidence, Member member) {
+    private static List<NextStep> resolveJoiningMember(Evidence evidence, Member member) {
+        if (evidence.cluster().joiningHost().isPresent() && member.learner()) {
+            return MemberAdvice.joiningSteps(evidence.cluster(), member);
+        }
         // Under NOSPACE the agent cannot take the restart lock, so it refuses to remove a member.
         String remove = Evidence.alarmActive("NOSPACE").evaluate(evidence).isMet()
                 ? "{etcdctl} member remove "
                 : "etcd-agentctl remove ";
         String id = member.id().hex();
-        return evidence.cluster().isServing(member)
-                ? "Only one member can join at a time. Wait until " + member.label()
-                        + " is a voter, or promote it: {etcdctl} member promote " + id
-                : "Only one member can join at a time. Unless " + member.label() + " at " + member.peerUrls()
-                        + " is being recovered now, remove it: " + remove + id;
+        return List.of(
+                evidence.cluster().isServing(member)
+                        ? new NextStep(
+                                "Only one member can join at a time. Wait until " + member.label()
+                                        + " is a voter, or promote it",
+                                "{etcdctl} member promote " + id)
+                        : new NextStep(
+                                "Only one member can join at a time. Remove " + member.label() + " at "
+                                        + member.peerUrls(),
+                                remove + id));
     }
 
-    static List<String> resolveUnstartedMembers(Evidence evidence) {
+    static List<NextStep> resolveUnstartedMembers(Evidence evidence) {
         return evidence.members().stream()
                 .filter(member -> !member.isStarted())
-                .map(member -> evidence.hasLocalPeerUrl(member)
-                        ? "To join this node as member " + member.id().hex() + ": " + RECOVER + " --dry-run"
-                        : "Start etcd at " + member.peerUrls() + ", or remove the member: etcd-agentctl remove "
-                                + member.id().hex())
+                .flatMap(member -> evidence.hasLocalPeerUrl(member)
+                                && evidence.cluster().joiningHost().isEmpty()
+                        ? Stream.of(new NextStep(
+                                "To join this node as member " + member.id().hex(), RECOVER))
+                        : MemberAdvice.joiningSteps(evidence.cluster(), member).stream())
                 .toList();
     }
 
@@ -182,72 +227,82 @@ final class NextSteps {
      * Returns the steps that help the operator decide between waiting and rebuilding. Only a member's own agent can
      * inspect its data.
      */
-    static List<String> restoreQuorum(Evidence evidence) {
-        Optional<String> joinStep = joinOtherCluster(evidence);
-        if (joinStep.isPresent()) {
-            return List.of(joinStep.get());
+    static List<NextStep> restoreQuorum(Evidence evidence) {
+        List<NextStep> steps = new ArrayList<>(joinOtherCluster(evidence));
+        if (!steps.isEmpty()) {
+            return steps;
         }
-        List<String> steps = new ArrayList<>();
-        boolean peerUnreachable = evidence.members().stream()
-                .anyMatch(member -> !evidence.isLocal(member)
-                        && evidence.cluster().status(member.id()).isEmpty());
-        if (peerUnreachable) {
-            steps.add("Check whether the other members still have their data. On their hosts: etcd-agentctl diagnose");
+        List<String> unreachableHosts = evidence.members().stream()
+                .filter(member -> !evidence.isLocal(member)
+                        && evidence.cluster().status(member.id()).isEmpty())
+                .map(Member::hostName)
+                .toList();
+        if (!unreachableHosts.isEmpty()) {
+            steps.add(new NextStep("To check whether the other members still have their data", DIAGNOSE)
+                    .on(unreachableHosts));
         }
         if (evidence.members().size() != 1) {
             steps.add(
-                    "If they are running, check the network between the hosts and the firewall rules for the peer port.");
+                    NextStep.manual(
+                            "If they are running, check the network between the hosts and the firewall rules for the peer port."));
         }
         String majority = evidence.cluster()
                 .members()
                 .map(list -> list.quorum() + " of " + list.voters().size() + " voters")
                 .orElse("a majority of the voters");
-        steps.add("Wait if " + majority
-                + " can be restarted with their data. The quorum then returns without data loss.");
-        steps.add("Only if they cannot, on the host with the latest data: etcd-agentctl rebuild --dry-run");
-        steps.add("If no member has usable data: etcd-agentctl rebuild --backup FILE --dry-run");
+        steps.add(NextStep.manual("Wait if " + majority
+                + " can be restarted with their data. The quorum then returns without data loss."));
+        steps.add(rebuild("Only if they cannot"));
+        steps.add(new NextStep("If no member has usable data", "etcd-agentctl rebuild --backup FILE --dry-run")
+                .onlyIf(Condition.LOSS_ACCEPTED));
         return steps;
     }
 
-    /** Returns the join step if this cluster has no quorum and another one is serving, which indicates a rebuild. */
-    private static Optional<String> joinOtherCluster(Evidence evidence) {
-        return evidence.cluster().servingVoters().isEmpty()
-                ? OtherClusters.findConflict(evidence.cluster(), evidence.node().unitName())
-                        .map(OtherClusters.Conflict::remedy)
-                : Optional.empty();
+    /** Returns the join steps if this cluster has no quorum and another one is serving, which indicates a rebuild. */
+    private static List<NextStep> joinOtherCluster(Evidence evidence) {
+        return OtherClusters.findConflict(evidence.cluster(), evidence.node().unitName())
+                .filter(conflict -> evidence.cluster().servingVoters().isEmpty())
+                .map(OtherClusters.Conflict::nextSteps)
+                .orElse(List.of());
     }
 
     /** Returns the step that must precede a command that requires all members. */
-    static List<String> repairOthersFirst(Evidence evidence) {
-        return evidence.otherMemberNotServing().isMet()
-                ? List.of("Repair the unhealthy members first. On " + unhealthyPeerLabels(evidence)
-                        + ": etcd-agentctl diagnose")
-                : List.of();
+    static List<NextStep> repairOthersFirst(Evidence evidence) {
+        return diagnoseOthers(evidence).stream()
+                .map(step -> step.withPurpose("To repair the unhealthy members first"))
+                .toList();
     }
 
-    static List<String> findOtherCluster(Evidence evidence) {
+    /** Returns the step that diagnoses the other members, if any of them is unhealthy. */
+    static List<NextStep> diagnoseOthers(Evidence evidence) {
+        return evidence.otherMemberNotServing().isMet() ? List.of(diagnoseUnhealthyPeers(evidence, "")) : List.of();
+    }
+
+    static List<NextStep> findOtherCluster(Evidence evidence) {
         if (evidence.cluster().clusterMismatch().isPresent()) {
-            return List.of(evidence.cluster()
+            return evidence.cluster()
                     .clusterMismatch()
                     .get()
-                    .remedy(evidence.node().unitName()));
+                    .nextSteps(evidence.node().unitName());
         }
         if (evidence.localId().flatMap(evidence.cluster()::status).isPresent()) {
-            return List.of("This member belongs to the expected cluster. On " + unhealthyPeerLabels(evidence)
-                    + ": etcd-agentctl diagnose");
+            return List.of(diagnoseUnhealthyPeers(
+                    evidence, "This member belongs to the expected cluster. To check the others"));
         }
-        return isRunning(evidence)
-                ? List.of("To see which cluster its data belongs to: {stop}; etcd-agentctl diagnose")
-                : List.of("Check which cluster has a quorum. On the other members' hosts: etcd-agentctl health");
+        return List.of(
+                isRunning(evidence)
+                        ? new NextStep("To see which cluster its data belongs to", "{stop}; " + DIAGNOSE)
+                        : new NextStep("To check which cluster has a quorum", "etcd-agentctl health")
+                                .on(Scope.OTHER_HOSTS));
     }
 
-    private static String unhealthyPeerLabels(Evidence evidence) {
-        String labels = evidence.members().stream()
-                .filter(member ->
-                        !evidence.isLocal(member) && !evidence.cluster().isHealthy(member))
-                .map(Member::label)
-                .collect(Collectors.joining(", "));
-        return labels.isEmpty() ? "the other members" : labels;
+    private static NextStep diagnoseUnhealthyPeers(Evidence evidence, String purpose) {
+        return new NextStep(purpose, DIAGNOSE)
+                .on(evidence.members().stream()
+                        .filter(member ->
+                                !evidence.isLocal(member) && !evidence.cluster().isHealthy(member))
+                        .map(Member::hostName)
+                        .toList());
     }
 
     /**

@@ -26,6 +26,11 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
         return !name.isEmpty();
     }
 
+    /** Returns the name under which an operator finds the member's host: its name, or else the host of its peer URL. */
+    public String hostName() {
+        return isStarted() || peerUrls.isEmpty() ? name : UrlHost.of(peerUrls.get(0));
+    }
+
     /** Returns the name and ID for use in messages. */
     public String label() {
         return (name.isEmpty() ? "(unstarted)" : name) + " (" + id.hex() + ")";

@@ -65,7 +65,7 @@ public final class DiskSpaceGate {
                 (isLocal ? "Check the free space on this host" : "If that host has no agent, check its free space")
                         + ", then run",
                 "etcdctl --endpoints " + observation.endpoint().orElseThrow() + " --command-timeout 1h defrag");
-        NextStep clear = new NextStep("After that, on any host with an agent", CLEAR_ALARMS_COMMAND);
+        NextStep clear = new NextStep("After that", CLEAR_ALARMS_COMMAND);
         String evidence = describeUnknownSpace(member.label(), requiredBytes);
         GateResult result =
                 isLocal ? fail(evidence, defragment, clear) : fail(evidence, clearOnHost, defragment, clear);

@@ -24,8 +24,7 @@ final class GateMessages {
 
     /** Returns a step that runs the command on the hosts of the given members. */
     static NextStep runOn(List<Member> members, String command) {
-        String hosts = joinWithAnd(members, member -> member.isStarted() ? member.name() : member.label());
-        return new NextStep("On " + hosts + ", run", command);
+        return NextStep.run(command).on(members.stream().map(Member::hostName).toList());
     }
 
     static String labels(List<Member> members) {

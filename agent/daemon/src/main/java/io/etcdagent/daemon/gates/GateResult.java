@@ -29,6 +29,10 @@ record GateResult(
         return new GateResult(false, evidence, remedy, List.of(nextSteps), null, null);
     }
 
+    static GateResult fail(String evidence, List<NextStep> nextSteps) {
+        return new GateResult(false, evidence, null, nextSteps, null, null);
+    }
+
     GateResult withRetry(RetryOption option) {
         return new GateResult(passed, evidence, remedy, nextSteps, option, cause);
     }

@@ -29,6 +29,8 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.NextStep.Scope;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.util.ArrayList;
@@ -187,8 +189,7 @@ public final class JoinGates {
                         GateId.CLUSTER_REACHABLE,
                         "Cannot read the member list: " + reason + ".",
                         onClusterHost("etcd-agentctl health"),
-                        new NextStep(
-                                "To check the TLS files and credentials that this agent uses", CHECK_CONFIG.command()))
+                        CHECK_CONFIG.withPurpose("To check the TLS files and credentials that this agent uses"))
                 .withRemedy("The endpoint must be the client URL of a voter.");
     }
 
@@ -211,11 +212,11 @@ public final class JoinGates {
     private static GateResult mustLeave(String label, ClusterId cluster) {
         return fail(
                 "This host is member " + label + " of cluster " + cluster.hex() + ", which has other members.",
-                new NextStep("To move it to another cluster, first run", "etcd-agentctl leave"));
+                new NextStep("To move it to another cluster, first run", "etcd-agentctl leave").optional());
     }
 
     private static NextStep onClusterHost(String command) {
-        return new NextStep("On a host of the cluster, run", command);
+        return NextStep.run(command).on(Scope.HEALTHY_HOST);
     }
 
     private static GateResult etcdBinary(HostState host) {
@@ -255,7 +256,8 @@ public final class JoinGates {
                     ? pass("This host has no member.")
                     : fail(
                             "etcd is running, but its data cannot be read, so it may be a member of another cluster.",
-                            new NextStep("If it is a member of another cluster, first run", "etcd-agentctl leave"),
+                            new NextStep("If it is a member of another cluster, first run", "etcd-agentctl leave")
+                                    .optional(),
                             new NextStep(
                                     "Otherwise, stop it, then repeat the join",
                                     context.host().manualCommands().stop()));
@@ -266,7 +268,7 @@ public final class JoinGates {
             return fail(
                     "This host already has the data of member " + entry.get().label() + " of this cluster.",
                     NextStep.diagnose(),
-                    new NextStep("If that data is unusable", "etcd-agentctl recover"));
+                    new NextStep("If that data is unusable", "etcd-agentctl recover").optional());
         }
         if (!sameCluster && data.hasPeers() && !context.host().isEtcdDown()) {
             return mustLeave(data.member().hex(), data.cluster());
@@ -292,7 +294,7 @@ public final class JoinGates {
                             "The local data belongs to cluster "
                                     + data.cluster().hex() + ", which has other members.",
                             "Override this gate only if that cluster is gone or has removed this member.",
-                            new NextStep("Otherwise, first run", "etcd-agentctl leave"))
+                            new NextStep("Otherwise, first run", "etcd-agentctl leave").optional())
                     .withRetry(RetryOption.override(GateId.NO_CLIENT_DATA))
                     .withCause(GateId.NOT_A_MEMBER);
         }
@@ -329,10 +331,13 @@ public final class JoinGates {
                     member.label() + " is neither serving nor dead: a process is listening on its address.",
                     GateMessages.runOn(List.of(member), "etcd-agentctl diagnose"),
                     new NextStep(
-                            "To replace it anyway, first run on its host",
-                            "systemctl disable --now "
-                                    + ShellWords.quote(
-                                            context.host().manualCommands().unit())));
+                                    "To stop it and replace it anyway",
+                                    "systemctl disable --now "
+                                            + ShellWords.quote(context.host()
+                                                    .manualCommands()
+                                                    .unit()))
+                            .on(member.hostName())
+                            .optional());
         }
         return pass(member.label() + " is removed before the new member is added.");
     }
@@ -355,9 +360,13 @@ public final class JoinGates {
         NextStep ifLost = context.replace().isEmpty() && unhealthy.size() == 1
                 ? context.replaceStep("If this host takes over from it", first)
                 : new NextStep(
-                        "If it is permanently lost, run on a host of the cluster",
-                        "etcd-agentctl remove " + first.id().hex());
-        return fail(others.describeUnhealthyVoters(), others.diagnoseUnhealthyVoters(), ifLost)
+                                "If it is permanently lost",
+                                "etcd-agentctl remove " + first.id().hex())
+                        .on(Scope.HEALTHY_HOST);
+        return fail(
+                        others.describeUnhealthyVoters(),
+                        others.diagnoseUnhealthyVoters(),
+                        ifLost.onlyIf(Condition.HOST_LOST))
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
 

@@ -5,10 +5,13 @@ import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.stream.Collectors;
 
 /** Allows etcd to be stopped or started only if the preflight accepts its next start. */
 public final class NextStartGate {
@@ -41,8 +44,17 @@ public final class NextStartGate {
 
     private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers) {
         String evidence = report.summary(blockers);
-        return blockers.isEmpty()
-                ? GateView.pass(GateId.NEXT_START, evidence)
-                : GateView.fail(GateId.NEXT_START, evidence).withRemedy(PreflightReport.remedies(blockers));
+        if (blockers.isEmpty()) {
+            return GateView.pass(GateId.NEXT_START, evidence);
+        }
+        Map<Boolean, List<NextStep>> byManual = blockers.stream()
+                .flatMap(finding -> finding.nextSteps().stream())
+                .collect(Collectors.partitioningBy(step -> step.command() == null));
+        List<NextStep> manualSteps = byManual.getOrDefault(true, List.of());
+        GateView gate = GateView.fail(
+                GateId.NEXT_START,
+                evidence,
+                byManual.getOrDefault(false, List.of()).toArray(NextStep[]::new));
+        return manualSteps.isEmpty() ? gate : gate.withRemedy(NextStep.join(manualSteps));
     }
 }

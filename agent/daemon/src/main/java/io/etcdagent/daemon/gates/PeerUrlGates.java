@@ -117,8 +117,9 @@ public final class PeerUrlGates {
                         "The peer URL " + join(other.peerUrls()) + " belongs to " + other.label() + ".",
                         CHECK_CONFIG,
                         new NextStep(
-                                "If that member is permanently lost",
-                                "etcd-agentctl remove " + other.id().hex()));
+                                        "If that member is permanently lost",
+                                        "etcd-agentctl remove " + other.id().hex())
+                                .onlyIf(NextStep.Condition.HOST_LOST));
             }
         }
         return pass("The member list has " + join(local.peerUrls()) + ", and etcd's settings have " + join(urls) + ".");

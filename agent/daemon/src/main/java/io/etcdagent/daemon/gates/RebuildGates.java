@@ -20,6 +20,8 @@ import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.NextStep.Scope;
 import io.etcdagent.protocol.ShellWords;
 import java.util.ArrayList;
 import java.util.List;
@@ -78,7 +80,12 @@ public final class RebuildGates {
      * @param commitIndex empty if the member returned no status
      */
     public record Peer(
-            String label, boolean voter, Liveness liveness, OptionalLong commitIndex, OptionalLong revision) {
+            String label,
+            String host,
+            boolean voter,
+            Liveness liveness,
+            OptionalLong commitIndex,
+            OptionalLong revision) {
 
         private boolean isAliveButUnresponsive() {
             return liveness == Liveness.ALIVE && commitIndex.isEmpty();
@@ -170,7 +177,7 @@ public final class RebuildGates {
         String unit = context.manualCommands().unit();
         if (cluster.clusterMismatch().isPresent()) {
             ClusterMismatch mismatch = cluster.clusterMismatch().get();
-            return fail(mismatch.describe(), mismatch.remedy(unit));
+            return fail(mismatch.describe(), mismatch.nextSteps(unit));
         }
         if (context.otherClusters().isPresent()) {
             return fail(
@@ -180,17 +187,16 @@ public final class RebuildGates {
                     new NextStep("If it is the rebuilt cluster, join it", OtherClusters.JOIN_COMMAND));
         }
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
-        String runningHosts =
-                runningPeers.isEmpty() ? "this host" : GateMessages.joinWithAnd(runningPeers, Peer::label);
-        String stopCommand = "systemctl stop " + ShellWords.quote(unit);
+        NextStep stop = NextStep.run("systemctl stop " + ShellWords.quote(unit)).optional();
+        if (!runningPeers.isEmpty()) {
+            stop = stop.on(runningPeers.stream().map(Peer::host).toList());
+        }
         List<Member> servingVoters = cluster.servingVoters();
         if (!servingVoters.isEmpty()) {
             return fail(
                     "The cluster has a quorum: linearizable reads succeed on " + labels(servingVoters) + ".",
-                    new NextStep("To replace only this member", "etcd-agentctl recover"),
-                    new NextStep(
-                            "To restore the whole cluster from a backup, first stop etcd on " + runningHosts,
-                            stopCommand));
+                    new NextStep("To replace only this member", "etcd-agentctl recover").optional(),
+                    stop.withPurpose("To stop etcd before you restore the whole cluster from a backup"));
         }
         long runningVoters = runningPeers.stream().filter(Peer::voter).count()
                 + (context.local().aliveVoter() ? 1 : 0);
@@ -201,7 +207,7 @@ public final class RebuildGates {
                     new NextStep(
                             "To find out why reads fail (certificates, authentication, slow disk)",
                             "etcd-agentctl diagnose"),
-                    new NextStep("To rebuild anyway, first stop etcd on " + runningHosts, stopCommand));
+                    stop.withPurpose("To stop etcd and rebuild anyway"));
         }
         return pass("Too few voters are running for a quorum (" + runningVoters + " running, " + context.quorum()
                 + " required).");
@@ -243,7 +249,8 @@ public final class RebuildGates {
                     source.error().get(),
                     "Run the rebuild on another host, or use a backup.",
                     new NextStep("To list the backups", "etcd-agentctl backup list"),
-                    new NextStep("To rebuild from a backup", "etcd-agentctl rebuild --backup FILE"));
+                    new NextStep("To rebuild from a backup", "etcd-agentctl rebuild --backup FILE")
+                            .onlyIf(Condition.LOSS_ACCEPTED));
         }
         return pass("The new cluster will be created from " + source.description() + ".");
     }
@@ -324,7 +331,7 @@ public final class RebuildGates {
                 GateId.LATEST_DATA,
                 joinSentences(findings) + " This data has revision " + revision + ".",
                 "Rebuild on the host with the latest data, or override this gate to accept the loss.",
-                new NextStep("To compare, run on each host", "etcd-agentctl rebuild --dry-run"));
+                new NextStep("To compare", "etcd-agentctl rebuild --dry-run").on(Scope.OTHER_HOSTS));
     }
 
     private static GateResult confirmed(Confirmation confirmation) {

@@ -26,6 +26,7 @@ import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.ShellWords;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -169,9 +170,9 @@ public final class RecoverGates {
 
     private static GateResult noOtherDisruption(RecordState record) {
         GateResult result = StopGates.noOtherDisruption(record);
-        return record instanceof RecordState.OwnedByOther
+        return record instanceof RecordState.OwnedByOther other
                 ? result.withAdvice(
-                        new NextStep("To repair that member first, run on its host", "etcd-agentctl diagnose"), UNLOCK)
+                        new NextStep("To repair that member first", "etcd-agentctl diagnose").on(other.host()), UNLOCK)
                 : result;
     }
 
@@ -206,8 +207,9 @@ public final class RecoverGates {
         HealthObservation observation = context.observation();
         String label = others.local().map(Member::label).orElse("The local member");
         NextStep stop = new NextStep(
-                "To replace the member anyway, stop it first",
-                context.manualCommands().stop());
+                        "To replace the member anyway, stop it first",
+                        context.manualCommands().stop())
+                .optional();
         Optional<MemberStatus> status = others.local().flatMap(others::status);
         if (status.isPresent()) {
             return fail(
@@ -259,15 +261,17 @@ public final class RecoverGates {
         if (voters.isEmpty()) {
             return fail(
                     "This member is the only voter, so there is no other copy of the data to recover from.",
-                    new NextStep(
-                            "To restore a backup and lose all later writes", "etcd-agentctl rebuild --backup FILE"));
+                    new NextStep("To restore a backup and lose all later writes", "etcd-agentctl rebuild --backup FILE")
+                            .onlyIf(Condition.LOSS_ACCEPTED));
         }
         if (voters.size() < others.memberList().quorum()) {
             return fail(
                     "The cluster has two voters. " + labels(voters)
                             + " alone is not a quorum and cannot remove or add a member.",
                     "Start this member with its own data if an intact copy exists.",
-                    new NextStep("Otherwise, on the other member's host", "etcd-agentctl rebuild"));
+                    new NextStep("Otherwise", "etcd-agentctl rebuild")
+                            .on(voters.get(0).hostName())
+                            .onlyIf(Condition.QUORUM_LOST));
         }
         return fail(others.describeQuorum() + " " + others.describeUnhealthyVoters(), others.repairUnhealthyVoters());
     }

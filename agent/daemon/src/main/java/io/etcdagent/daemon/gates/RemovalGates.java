@@ -20,6 +20,8 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.NextStep.Scope;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
@@ -91,7 +93,7 @@ public final class RemovalGates {
     private static GateResult clusterReachable(RemovalContext context) {
         ClusterView cluster = context.cluster();
         return OtherClusters.findConflict(cluster, context.unit())
-                .map(conflict -> fail(conflict.cause(), conflict.remedy()))
+                .map(conflict -> fail(conflict.cause(), conflict.nextSteps()))
                 .or(() -> StopGates.checkMemberList(cluster, context.unit()))
                 .orElseGet(() -> pass(
                         "Cluster " + cluster.members().orElseThrow().clusterId().hex() + " has a quorum."));
@@ -116,7 +118,7 @@ public final class RemovalGates {
         return member.isPresent() && member.equals(context.cluster().localMember())
                 ? fail(
                         member.get().label() + " is the local member.",
-                        new NextStep("To remove it", "etcd-agentctl leave"))
+                        new NextStep("To remove it", "etcd-agentctl leave").optional())
                 : memberIdentified(context);
     }
 
@@ -127,17 +129,22 @@ public final class RemovalGates {
             return pass(member.label() + " does not respond.");
         }
         NextStep stopEtcd = new NextStep(
-                "If that host has no agent, stop etcd there and retry",
-                ManualCommands.systemd(unit).stop());
+                        "To stop it without an agent and then retry",
+                        ManualCommands.systemd(unit).stop())
+                .on(member.hostName())
+                .optional();
         if (cluster.status(member.id()).isEmpty()) {
             return fail(
                     "A process accepts connections at the address of " + member.label() + ".",
-                    new NextStep("If it is that member, run on its host", "etcd-agentctl leave"),
-                    new NextStep("Otherwise, stop etcd on that host and retry", stopEtcd.command()));
+                    new NextStep("If it is that member", "etcd-agentctl leave")
+                            .on(member.hostName())
+                            .optional(),
+                    stopEtcd);
         }
         return fail(
                         member.label() + " is running.",
-                        GateMessages.runOn(List.of(member), "etcd-agentctl leave"),
+                        GateMessages.runOn(List.of(member), "etcd-agentctl leave")
+                                .optional(),
                         stopEtcd)
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
@@ -205,8 +212,9 @@ public final class RemovalGates {
         Stream<NextStep> removals = others.unhealthyVoters().stream()
                 .filter(voter -> others.cluster().liveness(voter) != Liveness.ALIVE)
                 .map(voter -> new NextStep(
-                        "If " + voter.label() + " is permanently lost, remove it first",
-                        "etcd-agentctl remove " + voter.id().hex()));
+                                "If " + voter.label() + " is permanently lost, remove it first",
+                                "etcd-agentctl remove " + voter.id().hex())
+                        .onlyIf(Condition.HOST_LOST));
         return Stream.concat(Stream.of(others.diagnoseUnhealthyVoters()), removals)
                 .toArray(NextStep[]::new);
     }
@@ -264,7 +272,9 @@ public final class RemovalGates {
     /** Returns the alternative to leave, for a host on which the agent cannot move the data aside. */
     public static NextStep removeFromAnotherHost(MemberId member) {
         return new NextStep(
-                "Alternatively, stop and disable etcd here, then run on another host",
-                "etcd-agentctl remove " + member.hex());
+                        "Alternatively, stop and disable etcd here. To remove the member",
+                        "etcd-agentctl remove " + member.hex())
+                .on(Scope.HEALTHY_HOST)
+                .optional();
     }
 }

@@ -253,7 +253,8 @@ public final class StartGates {
         return fail(
                 "The members have changed from " + toHex(expectation.members()) + " to " + toHex(currentMembers)
                         + ". Unless this was intended, the cluster has split.",
-                new NextStep("On each host, run", "etcd-agentctl diagnose"));
+                NextStep.diagnose(),
+                NextStep.run("etcd-agentctl diagnose").on(NextStep.Scope.OTHER_HOSTS));
     }
 
     private static List<String> toHex(Set<MemberId> members) {

@@ -136,7 +136,7 @@ public final class StopGates {
         /** This operation wrote the record, but it was removed externally. */
         record Removed(String operation) implements RecordState {}
 
-        record OwnedByOther(String description) implements RecordState {}
+        record OwnedByOther(String description, String host) implements RecordState {}
 
         record Unknown(String reason) implements RecordState {}
 
@@ -165,7 +165,7 @@ public final class StopGates {
     /** Passes if the member list can be trusted and contains the local member, and all responses are from one cluster. */
     private static GateResult clusterReachable(ClusterView cluster, String unit) {
         Optional<GateResult> failure = OtherClusters.findConflict(cluster, unit)
-                .map(conflict -> fail(conflict.cause(), conflict.remedy()))
+                .map(conflict -> fail(conflict.cause(), conflict.nextSteps()))
                 .or(() -> checkClientTls(cluster))
                 .or(() -> checkMemberList(cluster, unit));
         if (failure.isPresent()) {
@@ -220,7 +220,7 @@ public final class StopGates {
      */
     static Optional<GateResult> checkMemberList(ClusterView cluster, String unit) {
         if (cluster.clusterMismatch().isPresent()) {
-            return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe(), mismatch.remedy(unit)));
+            return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe(), mismatch.nextSteps(unit)));
         }
         if (cluster.members().isEmpty()) {
             return Optional.of(fail(
@@ -245,11 +245,12 @@ public final class StopGates {
         return unstartedMembers.isEmpty()
                 ? pass("All " + members.size() + " members have joined.")
                 : fail(
-                        "Added but never started: " + labels(unstartedMembers) + ".",
-                        new NextStep(
-                                "Start etcd on that host, or remove the member",
-                                "etcd-agentctl remove "
-                                        + unstartedMembers.get(0).id().hex()));
+                                "Added but never started: " + labels(unstartedMembers) + ".",
+                                new NextStep(
+                                        "Start etcd on that host, or remove the member",
+                                        "etcd-agentctl remove "
+                                                + unstartedMembers.get(0).id().hex()))
+                        .withCause(GateId.NO_OTHER_DISRUPTION);
     }
 
     /** The local member is not checked, because a restart may be the way to repair it. */
@@ -270,10 +271,8 @@ public final class StopGates {
                 others.describeUnhealthyVoters()
                         + " A rolled-back member may be missing acknowledged writes and may have voted twice.",
                 others.diagnoseUnhealthyVoters(),
-                new NextStep(
-                        "To replace a rolled-back member, run on its host",
-                        "etcd-agentctl stop; etcd-agentctl recover"),
-                new NextStep("If the restore was intended, run on its host instead", RollbackDetector.ACCEPT_COMMAND));
+                RollbackDetector.acceptStep("If the restore was intended")
+                        .on(rolledBackVoters.get(0).hostName()));
     }
 
     /**
@@ -332,9 +331,12 @@ public final class StopGates {
         }
         String id = joiningMembers.get(0).id().hex();
         return fail(
-                "Still joining or never started: " + labels(joiningMembers) + ".",
-                new NextStep("To promote the member once it has caught up", "etcdctl member promote " + id),
-                new NextStep("If it is not needed, stop its etcd and run", "etcd-agentctl remove " + id));
+                        "Still joining or never started: " + labels(joiningMembers) + ".",
+                        new NextStep("To promote the member once it has caught up", "etcdctl member promote " + id),
+                        new NextStep("If it is not needed, stop its etcd and run", "etcd-agentctl remove " + id)
+                                .optional())
+                // The record shows that an agent is adding the member, so the operator must not interfere.
+                .withCause(GateId.NO_OTHER_DISRUPTION);
     }
 
     static GateResult oneLeader(OtherMembers others) {
@@ -491,8 +493,9 @@ public final class StopGates {
                             + unitMember.get().label() + ", so the safety checks would apply to the wrong member.",
                     CHECK_CONFIG,
                     new NextStep(
-                            "Set ETCD_AGENT_ENDPOINT to the member on this host, then run",
-                            "systemctl restart etcd-agent"));
+                                    "Set ETCD_AGENT_ENDPOINT to the member on this host, then run",
+                                    "systemctl restart etcd-agent")
+                            .optional());
         }
         MemberId expectedId = context.expectedMemberId().orElse(localId);
         if (!expectedId.equals(localId)) {

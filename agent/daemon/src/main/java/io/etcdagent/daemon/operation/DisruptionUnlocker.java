@@ -13,6 +13,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.UnlockRequest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -77,11 +78,11 @@ public final class DisruptionUnlocker {
         }
         if (!force) {
             if (!local) {
-                String command = "etcd-agentctl unlock " + operationId;
+
                 Notice notice = Notice.of("Unlock refused: the record belongs to the agent on " + label
                                 + ", whose operation may still be in progress.")
-                        .withNext("On " + disruption.host() + ", run", command + " --reason TEXT")
-                        .withNext("If that host or its agent is permanently lost", command + " --force --reason TEXT");
+                        .withNext(UnlockRequest.step(operationId, disruption.host()))
+                        .withNext(UnlockRequest.forceStep(operationId, disruption.host()));
                 throw refusal(withAbsenceSteps(notice, disruption));
             }
             refuseIfStillDisrupted(disruption, label);

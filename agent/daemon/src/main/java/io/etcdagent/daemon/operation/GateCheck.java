@@ -213,7 +213,7 @@ public final class GateCheck implements OperationGates {
             }
             return isOwned.test(disruption)
                     ? new RecordState.Owned(disruption.operation())
-                    : new RecordState.OwnedByOther(disruption.describe());
+                    : new RecordState.OwnedByOther(disruption.describe(), disruption.host());
         } catch (CoordinationException e) {
             return new RecordState.Unknown(e.getMessage());
         }

@@ -28,10 +28,11 @@ public record JoinPlan(
      *
      * @param id the member ID in hexadecimal
      * @param label the name and ID, for messages
+     * @param host the name by which operators know its host
      * @param live whether it is a healthy voter, which is removed last instead of first
      */
     @Json
-    public record ReplacedMember(String id, String label, boolean live) {
+    public record ReplacedMember(String id, String label, String host, boolean live) {
 
         public MemberId memberId() {
             return MemberId.parse(id);

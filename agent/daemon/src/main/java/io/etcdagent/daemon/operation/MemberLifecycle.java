@@ -140,7 +140,8 @@ public final class MemberLifecycle {
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
                     .withNext(NextStep.diagnose())
-                    .withNext("To take over manually", "systemctl stop etcd-agent etcd-agent-rescue.timer");
+                    .withNext(new NextStep("To take over manually", "systemctl stop etcd-agent etcd-agent-rescue.timer")
+                            .optional());
             return OperationResult.unfinished(notice).withGates(failedGates);
         }
         OperationResult result;

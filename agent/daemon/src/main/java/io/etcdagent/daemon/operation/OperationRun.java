@@ -367,7 +367,7 @@ public final class OperationRun {
         return Notice.of(memberLabel + " was left stopped because it is unsafe to start.")
                 .withDetails(causes)
                 .withDetail("No other member can be stopped until this one is started.")
-                .withNext("After fixing the cause", NextCommands.START.command());
+                .withNext(NextCommands.START.withPurpose("After fixing the cause"));
     }
 
     // The disruption record

@@ -15,6 +15,7 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.WalRecord;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.net.URI;
@@ -105,7 +106,7 @@ final class DataCheck {
             findings.add(new PreflightFinding(
                     nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
                     "The database file " + databaseFile + " does not exist.",
-                    CHECK_PATH_REMEDY + ". " + replaceAdvice(nextStart, cluster)));
+                    replaceSteps(CHECK_PATH_REMEDY, nextStart, cluster)));
         }
         return findings;
     }
@@ -118,16 +119,16 @@ final class DataCheck {
                 barrierRemedy(data, nextStart.unit(), cluster));
     }
 
-    private static String barrierRemedy(DataDirectory data, String unit, ClusterView cluster) {
+    private static List<NextStep> barrierRemedy(DataDirectory data, String unit, ClusterView cluster) {
+        NextStep join = MemberAdvice.joinStep(cluster.servingVoters());
         if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER)) {
-            return "Retire this host with 'systemctl disable --now " + ShellWords.quote(unit)
-                    + "', or rejoin the cluster: " + MemberAdvice.joinCommand(cluster.servingVoters());
+            return List.of(
+                    new NextStep("To retire this host", "systemctl disable --now " + ShellWords.quote(unit)).optional(),
+                    join.withPurpose("To rejoin the cluster"));
         }
         boolean hasPeers = members(cluster)
                 .anyMatch(member -> !member.id().equals(cluster.localId().orElse(null)));
-        return hasPeers
-                ? "To make this host a member again, run: etcd-agentctl recover"
-                : "To add this host to a cluster, run: etcd-agentctl join ENDPOINT";
+        return List.of(hasPeers ? new NextStep("To make this host a member again", "etcd-agentctl recover") : join);
     }
 
     private List<PreflightFinding> checkBehindWrapper(NextStart nextStart, ClusterView cluster, Path expectedWal)
@@ -191,30 +192,62 @@ final class DataCheck {
             return new PreflightFinding(
                     Kind.WRONG_DATA, message + " Its data is in " + runningWal.get() + ".", MOVED_DATA_REMEDY);
         }
+        String checkPath = CHECK_PATH_REMEDY
+                + (nextStart.isComplete()
+                        ? ""
+                        : " (if the data was moved: systemctl start " + ShellWords.quote(nextStart.unit()) + ")");
+        if (isKnownMember(nextStart, cluster)) {
+            return new PreflightFinding(Kind.NO_DATA, message, replaceSteps(checkPath, nextStart, cluster));
+        }
         return new PreflightFinding(
                 Kind.NO_DATA,
-                message,
-                CHECK_PATH_REMEDY
-                        + (nextStart.isComplete()
-                                ? ""
-                                : " (if the data was moved: systemctl start " + ShellWords.quote(nextStart.unit())
-                                        + ")")
-                        + ". " + replaceAdvice(nextStart, cluster));
+                "There is no data in " + directory
+                        + ", and this host is not a known member, so etcd could bootstrap a new cluster.",
+                List.of(
+                        MemberAdvice.joinStep(cluster.servingVoters()),
+                        new NextStep(
+                                        "Only if you intend to create a new cluster",
+                                        "systemctl start " + ShellWords.quote(nextStart.unit()))
+                                .optional(),
+                        NextStep.manual("If this host was a member: " + Character.toLowerCase(checkPath.charAt(0))
+                                + checkPath.substring(1))));
     }
 
-    /** Suggests how to replace lost data. A running etcd keeps deleted files open and serves them until it stops. */
-    private static String replaceAdvice(NextStart nextStart, ClusterView cluster) {
+    /** Returns whether this agent has ever seen its member, or the member list has an entry for this host. */
+    private static boolean isKnownMember(NextStart nextStart, ClusterView cluster) {
+        List<URI> urls =
+                nextStart.settings().urls("initial-advertise-peer-urls").value();
+        return cluster.localId().isPresent()
+                || nextStart.runningSettings().isPresent()
+                || members(cluster)
+                        .anyMatch(member -> member.peerUrls().stream().anyMatch(urls::contains));
+    }
+
+    /**
+     * Suggests a manual check, and how to replace the data if it is lost. A running etcd keeps deleted files open and
+     * serves them until it stops.
+     */
+    private static List<NextStep> replaceSteps(String check, NextStart nextStart, ClusterView cluster) {
+        boolean running = nextStart.runningSettings().isPresent();
+        NextStep restore = new NextStep(
+                        "If the cluster's data is lost, restore a backup", "etcd-agentctl rebuild --backup FILE")
+                .onlyIf(NextStep.Condition.LOSS_ACCEPTED);
         if (cluster.members().isEmpty()) {
-            return "To add this host to an existing cluster, run 'etcd-agentctl join ENDPOINT'. If the cluster's data is lost, run 'etcd-agentctl rebuild --backup FILE'. Only if you intend to create a new cluster: systemctl start "
-                    + ShellWords.quote(nextStart.unit());
+            return List.of(NextStep.manual(check), MemberAdvice.joinStep(List.of()), restore);
         }
-        if (nextStart.runningSettings().isPresent()
-                && cluster.members().get().voters().size() == 1) {
-            return "If the files were deleted, the running etcd has the only copy, so do not stop it yet. First run etcd-agentctl backup now, then: etcd-agentctl rebuild --backup FILE";
+        if (running && cluster.members().get().voters().size() == 1) {
+            return List.of(
+                    NextStep.manual(check),
+                    new NextStep(
+                            "If the files were deleted, the running etcd has the only copy. Save it before you stop etcd",
+                            "etcd-agentctl backup now"),
+                    restore.withPurpose("Then restore that backup"));
         }
-        String stop = nextStart.runningSettings().isPresent() ? "etcd-agentctl stop && " : "";
-        return "If this member's data is lost, run: "
-                + (cluster.isListStale() ? "etcd-agentctl diagnose" : stop + "etcd-agentctl recover");
+        String replace = (running ? "etcd-agentctl stop && " : "") + "etcd-agentctl recover";
+        return List.of(
+                NextStep.manual(check),
+                new NextStep(
+                        "If this member's data is lost", cluster.isListStale() ? "etcd-agentctl diagnose" : replace));
     }
 
     /**
@@ -237,9 +270,11 @@ final class DataCheck {
                     Kind.WRONG_DATA,
                     "The data in " + directory + " belongs to cluster " + clusterId.hex()
                             + ", but this node belongs to cluster " + expectedClusterId.hex() + ".",
-                    "Restore this member's data. If all members were restored from the same snapshot, run 'systemctl start --no-block "
-                            + ShellWords.quote(nextStart.unit()) + "' on each host. "
-                            + replaceAdvice(nextStart, cluster)));
+                    replaceSteps(
+                            "Restore this member's data. If all members were restored from the same snapshot, run 'systemctl start --no-block "
+                                    + ShellWords.quote(nextStart.unit()) + "' on each host",
+                            nextStart,
+                            cluster)));
         }
         List<URI> urls =
                 nextStart.settings().urls("initial-advertise-peer-urls").value();
@@ -250,7 +285,7 @@ final class DataCheck {
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
                         "The data in " + directory + " belongs to another member, " + cluster.label(memberId) + ".",
-                        "Restore this member's data. " + replaceAdvice(nextStart, cluster)))
+                        replaceSteps("Restore this member's data", nextStart, cluster)))
                 : List.of();
     }
 

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.io.InputStream;
@@ -213,8 +214,10 @@ public final class HostPreflight implements Preflight {
                         Kind.WRONG_DATA,
                         "This member's cluster has no quorum, and " + successor.describe()
                                 + " has replaced it, so a start could result in two clusters.",
-                        "To return to the old cluster, first stop etcd on the hosts of the new one. To join the new one: "
-                                + OtherClusters.JOIN_COMMAND))
+                        List.of(
+                                NextStep.manual(
+                                        "To return to the old cluster, first stop etcd on the hosts of the new one"),
+                                new NextStep("To join the new one", OtherClusters.JOIN_COMMAND))))
                 .toList();
     }
 

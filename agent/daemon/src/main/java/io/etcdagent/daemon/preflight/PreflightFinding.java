@@ -1,12 +1,25 @@
 package io.etcdagent.daemon.preflight;
 
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
+
 /**
  * A problem with etcd's next start.
  *
  * @param message a sentence that states the problem and its consequence
- * @param remedy how to fix it; has no final period because it may end with a command
+ * @param nextSteps how to fix it
  */
-public record PreflightFinding(Kind kind, String message, String remedy) {
+public record PreflightFinding(Kind kind, String message, List<NextStep> nextSteps) {
+
+    /** Creates a finding that must be fixed manually. The remedy has no final period. */
+    public PreflightFinding(Kind kind, String message, String remedy) {
+        this(kind, message, List.of(NextStep.manual(remedy)));
+    }
+
+    /** Returns the next steps as one line. It has no final period, because it may end with a command. */
+    public String remedy() {
+        return NextStep.join(nextSteps);
+    }
 
     /** The effect of a finding on the agent, most severe first. */
     public enum Severity {

@@ -197,7 +197,7 @@ public record Rollout(
                 steps.addAll(gate.next());
             }
             for (NextStep step : steps) {
-                result = result.withNext(step.purpose() + " (on " + member.name() + ")", step.command());
+                result = result.withNext(step.target() == null ? step.on(member.name()) : step);
             }
         }
         return result;

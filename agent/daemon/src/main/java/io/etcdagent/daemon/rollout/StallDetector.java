@@ -4,6 +4,7 @@ import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -75,7 +76,7 @@ final class StallDetector {
                         Rollout.label(member) + " did not start its step within " + STALL_TIMEOUT.toMinutes() + " min.")
                 .withDetail("Its agent (version " + agent.agentVersion() + ") is running on " + agent.host() + ".");
         return member.message().isEmpty()
-                ? notice.withNext("On " + agent.host() + ", run", "journalctl -u etcd-agent")
+                ? notice.withNext(NextStep.run("journalctl -u etcd-agent").on(agent.host()))
                 : Rollout.withMemberDetails(notice, List.of(member));
     }
 
@@ -85,7 +86,7 @@ final class StallDetector {
                                 + rebootTimeout.toSeconds() + " s.")
                         .withDetail("Check the console of its host.")
                 : Notice.of(Rollout.label(member) + " has no running agent.")
-                        .withNext("On its host, run", "systemctl start etcd-agent");
+                        .withNext(NextStep.run("systemctl start etcd-agent").on(member.name()));
     }
 
     /** Returns whether the member's host is rebooting or about to reboot. */

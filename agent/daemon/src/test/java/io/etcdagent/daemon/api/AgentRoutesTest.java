@@ -202,6 +202,7 @@ class AgentRoutesTest {
         assertTrue(
                 postMalformed("{\"kind\":\"restart\",\"settleSeconds\":1e999}").contains("settleSeconds"));
         assertTrue(postMalformed("{\"kind\":\"restart\",\"reason\":\"a\\nb\"}").contains("reason"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"reason\":\"TEXT\"}").contains("placeholder"));
         assertTrue(api.startCalls.isEmpty(), api.startCalls::toString);
     }
 

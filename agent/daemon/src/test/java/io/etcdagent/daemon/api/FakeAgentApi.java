@@ -107,7 +107,7 @@ public final class FakeAgentApi
                 this,
                 this,
                 this,
-                (requestedBy, reason, force) -> new AcceptedRollback("cdf818194e3a8c32", 42, List.of("etcd-3"), "r-1"),
+                (requestedBy, reason, force) -> AcceptedRollback.of("cdf818194e3a8c32", 42, List.of("etcd-3"), "r-1"),
                 () -> Samples.BACKUPS,
                 request -> Samples.BACKUPS,
                 () -> Samples.METRICS);

@@ -23,6 +23,7 @@ import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -73,7 +74,11 @@ public final class Samples {
                     "The data directory was wiped.",
                     LOG_LINE,
                     List.of("The directory is empty."),
-                    List.of("etcd-agentctl recover --dry-run"),
+                    List.of(
+                            new NextStep("To replace it", "etcd-agentctl recover")
+                                    .on("host1")
+                                    .optional(),
+                            NextStep.manual("Check the disk.")),
                     "Do not restart the member.",
                     RecoveryAdvice.RECOMMENDED)),
             List.of(new RuledOutView("rolled-back", LOG_LINE, "There is no data.")),
@@ -132,7 +137,8 @@ public final class Samples {
                 null,
                 null,
                 null,
-                null);
+                null,
+                List.of());
     }
 
     static OperationView operation(OperationState state, String message) {

@@ -22,6 +22,7 @@ import io.etcdagent.protocol.HealthReport.ExternalChange;
 import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.time.Instant;
@@ -77,7 +78,7 @@ class HealthReporterTest {
                 degraded(threeMembers().rolledBack(2), M2 + " was rolled back."),
                 degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " was rolled back."),
                 degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " is unreachable: refused."),
-                degraded(threeMembers().rolledBack(2), "etcd-agentctl recover"),
+                degraded(threeMembers().rolledBack(2), "run on m2: etcd-agentctl diagnose"),
                 new Case(threeMembers().rolledBack(1), DEGRADED, UNAVAILABLE, M1 + " was rolled back"),
                 // Any member may hold the last copy of the lost writes. This node is still serving.
                 new Case(lostWrites, DEGRADED, DEGRADED, "The cluster has lost writes."),
@@ -94,9 +95,7 @@ class HealthReporterTest {
                         UNAVAILABLE,
                         "majority (2 of 3 voters required)"),
                 new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "majority (1 of 1 voters required)"),
-                degraded(
-                        threeMembers().alarm(2, "NOSPACE"),
-                        "Alarm NOSPACE is active on " + M2 + ". See: etcd-agentctl alarms"),
+                degraded(threeMembers().alarm(2, "NOSPACE"), "Alarm NOSPACE is active on " + M2 + "."),
                 degraded(threeMembers().alarmsUnavailable(), "Cannot read the alarms: no healthy member is available."),
                 degraded(
                         threeMembers().alarmsUnavailable().reportsError(2, "alarm:NOSPACE"),
@@ -154,8 +153,27 @@ class HealthReporterTest {
                 report.node().reasons().stream().anyMatch(reason -> reason.startsWith(M1 + " ")),
                 report.node()::toString);
         assertTrue(
-                report.cluster().reasons().stream().anyMatch(reason -> reason.contains(testCase.reason())),
-                report.cluster()::toString);
+                Stream.concat(
+                                report.cluster().reasons().stream(),
+                                report.next().stream().map(NextStep::text))
+                        .anyMatch(line -> line.contains(testCase.reason())),
+                report::toString);
+    }
+
+    @Test
+    void nextSteps_agentIsAddingLearner_leaveItAlone() {
+        ClusterFixture fixture = threeMembers().learner(4);
+        assertEquals(List.of("etcdctl member promote " + id(4).hex()), unconditionalCommands(fixture));
+
+        assertEquals(List.of("etcd-agentctl status"), unconditionalCommands(fixture.joiningHost("host4")));
+        assertEquals(List.of("etcd-agentctl status"), unconditionalCommands(fixture.unreachable(4)));
+    }
+
+    private List<String> unconditionalCommands(ClusterFixture fixture) {
+        return reporter.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE).next().stream()
+                .filter(step -> step.condition() == null)
+                .map(step -> String.valueOf(step.command()))
+                .toList();
     }
 
     @Test
@@ -288,7 +306,7 @@ class HealthReporterTest {
         assertEquals(DEGRADED, report.cluster().verdict());
         assertEquals(id(1).hex(), report.node().memberId());
         assertEquals(clusterId, report.cluster().id());
-        assertTrue(report.node().reasons().get(0).contains(RollbackDetector.ACCEPT_COMMAND), report.node()::toString);
+        assertTrue(NextStep.join(report.next()).contains(RollbackDetector.ACCEPT_COMMAND), report::toString);
     }
 
     @Test

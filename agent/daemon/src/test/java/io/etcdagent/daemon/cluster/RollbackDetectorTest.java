@@ -69,7 +69,6 @@ class RollbackDetectorTest {
             String message = Objects.requireNonNull(losses.members().get(LOCAL_ID));
             assertTrue(message.contains("had reached term 7, index 100 (2026-11-27T03:00:0"), message);
             assertTrue(message.contains("ended at term " + lastTerm + ", index " + lastIndex + " when"), message);
-            assertTrue(RollbackDetector.remedy("m1").contains("etcd-agentctl recover"));
         }
         assertEquals(losses, open().losses(), "after an agent restart");
     }

@@ -58,6 +58,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.NextStep;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
@@ -137,7 +138,7 @@ final class DiagnosisTest {
                 List.of(LOST_WRITES),
                 healthy().cluster(cluster -> cluster.rolledBack(1).lostWrites("Writes were lost."))));
 
-        assertTrue(cause.nextSteps().get(0).contains(RollbackDetector.ACCEPT_COMMAND), cause::toString);
+        assertTrue(cause.nextSteps().get(0).text().contains(RollbackDetector.ACCEPT_COMMAND), cause::toString);
     }
 
     @Test
@@ -214,7 +215,7 @@ final class DiagnosisTest {
     void diagnose_knownMemberWithoutData_isWiped(DirectoryState state) {
         FindingView cause = assertRecoverable(List.of(WIPED), crashLooping(3, 1).disk(diskWithoutData(state)));
 
-        assertTrue(cause.nextSteps().get(0).contains("findmnt --target /var/lib/etcd"));
+        assertTrue(cause.nextSteps().get(0).text().contains("findmnt --target /var/lib/etcd"));
     }
 
     @ParameterizedTest
@@ -269,6 +270,7 @@ final class DiagnosisTest {
     private static String steps(DiagnosisReport diagnosis) {
         return diagnosis.findings().stream()
                 .flatMap(finding -> finding.nextSteps().stream())
+                .map(NextStep::text)
                 .collect(Collectors.joining("\n"));
     }
 
@@ -481,7 +483,7 @@ final class DiagnosisTest {
     private static String stepsForLostDisk(Consumer<ClusterFixture> secondProblem) {
         EvidenceFixture fixture =
                 down(STOPPED_UNIT).disk(diskWithoutData(DirectoryState.EMPTY)).cluster(secondProblem);
-        return String.join("\n", cause(Diagnosis.of(fixture.evidence())).nextSteps());
+        return NextStep.join(cause(Diagnosis.of(fixture.evidence())).nextSteps());
     }
 
     private static void assertInOrder(String text, String... parts) {

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.NextStep;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -114,7 +115,9 @@ final class FailureCatalogTest {
                                 failure.description(),
                                 Objects.requireNonNullElse(failure.explanation(), ""),
                                 failure.warning()),
-                        failure.advice().stream().flatMap(advice -> advice.steps(evidence).stream()))
+                        failure.advice().stream()
+                                .flatMap(advice -> advice.steps(evidence).stream())
+                                .map(NextStep::text))
                 .map(evidence::expand)
                 .forEach(text -> assertFalse(text.matches(".*[{}].*"), text));
     }

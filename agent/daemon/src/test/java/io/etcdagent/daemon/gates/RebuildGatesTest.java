@@ -48,11 +48,11 @@ class RebuildGatesTest {
     private boolean overrideMembersLost = true;
 
     private static Peer unresponsivePeer(Liveness liveness) {
-        return new Peer("peer", true, liveness, OptionalLong.empty(), OptionalLong.empty());
+        return new Peer("peer", "host", true, liveness, OptionalLong.empty(), OptionalLong.empty());
     }
 
     private static Peer respondingPeer(long revision) {
-        return new Peer("peer", true, ALIVE, OptionalLong.of(50), OptionalLong.of(revision));
+        return new Peer("peer", "host", true, ALIVE, OptionalLong.of(50), OptionalLong.of(revision));
     }
 
     private List<GateView> failedGates(Set<GateId> overrides) {
@@ -135,7 +135,7 @@ class RebuildGatesTest {
         peers = List.of(
                 unresponsivePeer(DEAD),
                 unresponsivePeer(DEAD),
-                new Peer("l", false, ALIVE, OptionalLong.empty(), OptionalLong.empty()));
+                new Peer("l", "host", false, ALIVE, OptionalLong.empty(), OptionalLong.empty()));
 
         assertSuggestsOverride(GateId.LATEST_DATA);
     }

@@ -304,7 +304,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 ClusterFixture.withFailedLocalMember(2),
                 GateId.QUORUM_WITHOUT_ME,
                 "m2 (8000000000000002) alone is not a quorum",
-                "on the other member's host: etcd-agentctl rebuild");
+                "run on m2: etcd-agentctl rebuild");
         // The single voter is a quorum and can add this node.
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2).removed(1),

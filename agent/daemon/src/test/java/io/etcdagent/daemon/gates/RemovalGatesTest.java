@@ -72,7 +72,7 @@ final class RemovalGatesTest {
                         "remaining-quorum"),
                 arguments(
                         "another member's record",
-                        ClusterFixture.of(3).unreachable(3).record(new RecordState.OwnedByOther("m2")),
+                        ClusterFixture.of(3).unreachable(3).record(new RecordState.OwnedByOther("m2", "host2")),
                         "m3",
                         "no-other-disruption"));
     }

@@ -221,7 +221,7 @@ class StopGatesTest extends AbstractGatesTest {
     private static Stream<GateCase> coordinationCases() {
         LockState expired = new LockState.Held(Duration.ofSeconds(-1), Duration.ZERO);
         RecordState removed = new RecordState.Removed("op-1");
-        RecordState ownedByOther = new RecordState.OwnedByOther("m2, restart op-2");
+        RecordState ownedByOther = new RecordState.OwnedByOther("m2, restart op-2", "host2");
         return Stream.of(
                 passing(
                         threeMembers().lock(new LockState.Held(TEN_SECONDS, TEN_SECONDS)),
@@ -331,7 +331,7 @@ class StopGatesTest extends AbstractGatesTest {
                 threeMembers().rolledBack(2),
                 GateId.OTHERS_HEALTHY,
                 "m2 (8000000000000002) was rolled back",
-                "etcd-agentctl stop; etcd-agentctl recover",
+                "On m2, run: etcd-agentctl diagnose",
                 RollbackDetector.ACCEPT_COMMAND);
         assertMessages(
                 threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),

@@ -216,7 +216,8 @@ class AgentMetricsIT {
                 null,
                 null,
                 List.of(new CheckView(
-                        "disk-space", CheckState.WARNING, "message", null, null, "percent", "rationale", null)));
+                        "disk-space", CheckState.WARNING, "message", null, null, "percent", "rationale", null)),
+                List.of());
     }
 
     private static CachedDisruption disruption(String since) {

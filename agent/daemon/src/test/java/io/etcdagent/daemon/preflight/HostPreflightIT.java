@@ -16,6 +16,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.discovery.EtcdSettings;
@@ -397,6 +398,17 @@ final class HostPreflightIT {
         variables.remove("ETCD_INITIAL_ADVERTISE_PEER_URLS");
 
         assertFindings(ClusterFixture.of(3).version(2, "3.2.0").cluster(), NO_DATA, VERSION_SKEW);
+    }
+
+    @Test
+    void check_noDataOnNewHost_suggestsJoin() throws IOException {
+        variables.put("ETCD_DATA_DIR", directory.resolve("data").toString());
+        ClusterView noCluster = ClusterView.builder().build();
+
+        PreflightFinding finding = check(noCluster).findings().get(0);
+
+        assertEquals(NO_DATA, finding.kind());
+        assertEquals(MemberAdvice.joinStep(List.of()), finding.nextSteps().get(0));
     }
 
     @Test

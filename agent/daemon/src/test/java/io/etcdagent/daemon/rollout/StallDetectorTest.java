@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutState;
@@ -62,7 +63,7 @@ final class StallDetectorTest {
         assertEquals(RolloutState.PAUSED, poll().view().state());
         assertEquals(
                 Notice.of("Rolling restart r1 was paused automatically: m1 (11) has no running agent.")
-                        .withNext("On its host, run", "systemctl start etcd-agent"),
+                        .withNext(NextStep.run("systemctl start etcd-agent").on("m1")),
                 poll().view().notice());
     }
 
@@ -74,7 +75,7 @@ final class StallDetectorTest {
         assertEquals(
                 Notice.of("Rolling restart r1 was paused automatically: m1 (11) did not start its step within 3 min.")
                         .withDetail("Its agent (version 0.9) is running on host-11.")
-                        .withNext("On host-11, run", "journalctl -u etcd-agent"),
+                        .withNext(NextStep.run("journalctl -u etcd-agent").on("host-11")),
                 poll().view().notice());
     }
 

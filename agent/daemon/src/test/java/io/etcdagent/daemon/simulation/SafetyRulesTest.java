@@ -186,7 +186,7 @@ class SafetyRulesTest {
                     new Mutation("coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
                     new Mutation(
                             "operation/GateCheck",
-                            "new RecordState.OwnedByOther(disruption.describe())",
+                            "new RecordState.OwnedByOther(disruption.describe(), disruption.host())",
                             "new RecordState.None()")),
             new Rule(
                     "only the owner removes the record",

@@ -98,6 +98,7 @@ public final class ClusterFixture {
     private final Map<MemberId, Duration> absent = new LinkedHashMap<>();
     private final List<Alarm> alarms = new ArrayList<>();
     private Optional<String> alarmsFailure = Optional.empty();
+    private Optional<String> joiningHost = Optional.empty();
     private Optional<String> lostWrites = Optional.empty();
     private Optional<MemberId> local = Optional.of(id(1));
     private boolean hasMemberList = true;
@@ -297,6 +298,11 @@ public final class ClusterFixture {
         return this;
     }
 
+    public ClusterFixture joiningHost(String host) {
+        joiningHost = Optional.of(host);
+        return this;
+    }
+
     /** Marks the member as flapping without changing its status. */
     public ClusterFixture flapping(int number) {
         flapping.put(id(number), new Connectivity.Flapping(4, true));
@@ -419,6 +425,7 @@ public final class ClusterFixture {
                 .observedAtNanos(observedAt)
                 .clusterMismatch(clusterMismatch)
                 .dataLoss(new DataLoss(rolledBack, lostWrites))
+                .joiningHost(joiningHost)
                 .connectivity(new Connectivity(flapping, absent))
                 .build();
     }

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -148,11 +149,13 @@ final class LeaveOperation extends MembershipOperation {
                 .withDetails(oldData.stream()
                         .map(path -> "The old data was preserved: " + path)
                         .toList())
+                .withNext(new NextStep(
+                                "To retire this host",
+                                "systemctl disable --now "
+                                        + ShellWords.quote(unit.manualCommands().unit()))
+                        .optional())
                 .withNext(
-                        "To retire this host",
-                        "systemctl disable --now "
-                                + ShellWords.quote(unit.manualCommands().unit()))
-                .withNext("To rejoin the cluster", MemberAdvice.joinCommand(remainingCluster.servingVoters()));
+                        MemberAdvice.joinStep(remainingCluster.servingVoters()).withPurpose("To rejoin the cluster"));
         return run.finish(
                 "deleting the member's keys and the disruption record",
                 () -> services.removal().cleanUp(member),

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -76,10 +77,10 @@ final class RemoveOperation extends MembershipOperation {
         }
         Notice notice = Notice.of(label + " was removed from the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member))
-                .withNext(
-                        "To add a replacement, run on the new host",
-                        MemberAdvice.joinCommand(remainingCluster.get().servingVoters()))
-                .withNext("If the old host comes back, run there", "etcd-agentctl leave");
+                .withNext(MemberAdvice.joinStep(remainingCluster.get().servingVoters())
+                        .withPurpose("To add a replacement")
+                        .on(NextStep.Scope.NEW_HOST))
+                .withNext(new NextStep("If the old host comes back, run there", "etcd-agentctl leave").optional());
         return run.finish(
                 "deleting the member's keys and the disruption record",
                 () -> {

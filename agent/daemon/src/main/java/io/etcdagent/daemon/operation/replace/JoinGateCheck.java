@@ -187,7 +187,8 @@ final class JoinGateCheck implements OperationGates {
         return new Evaluation(
                 gates,
                 Optional.of(cluster),
-                replaced.map(member -> new ReplacedMember(member.id().hex(), member.label(), removedFirst.isEmpty())),
+                replaced.map(member -> new ReplacedMember(
+                        member.id().hex(), member.label(), member.hostName(), removedFirst.isEmpty())),
                 replaced.isEmpty() && isServingVoter(host, cluster));
     }
 

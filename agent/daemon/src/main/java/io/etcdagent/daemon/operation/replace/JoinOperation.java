@@ -31,6 +31,7 @@ import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterExcepti
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -321,7 +322,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 services.removal().remove(run, member.memberId());
                 return result.withNotice(result.notice()
                         .withDetail(member.label() + " was removed.")
-                        .withNext("To keep its etcd from restarting, run on its host", "etcd-agentctl leave --yes"));
+                        .withNext(new NextStep("To keep its etcd from restarting", "etcd-agentctl leave --yes")
+                                .on(member.host())));
             } catch (EtcdException e) {
                 error = e.getMessage();
             }
@@ -330,7 +332,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 OperationState.FAILED,
                 result.notice()
                         .withDetail(member.label() + " was not removed: " + error)
-                        .withNext("To remove it, run on its host", "etcd-agentctl leave"));
+                        .withNext(new NextStep("To remove it", "etcd-agentctl leave").on(member.host())));
     }
 
     // ---- undoing ----

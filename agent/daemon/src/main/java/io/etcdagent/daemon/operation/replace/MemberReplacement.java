@@ -318,9 +318,10 @@ final class MemberReplacement {
                 .withDetail("Other restarts are blocked while the agent retries.")
                 .withNext("To follow the progress", "etcd-agentctl status");
         if (plan().added().isPresent() && !isBefore(Phase.PROMOTE)) {
-            notice = notice.withNext(
-                    "To give up, remove the new member through a healthy one",
-                    "etcdctl member remove " + plan().added().get().hex());
+            notice = notice.withNext(new NextStep(
+                            "To give up, remove the new member through a healthy one",
+                            "etcdctl member remove " + plan().added().get().hex())
+                    .optional());
         }
         return OperationResult.unfinished(notice);
     }
@@ -666,7 +667,8 @@ final class MemberReplacement {
         Notice mismatchNotice = Notice.of("Data mismatch. " + mismatch)
                 .withDetail("Restarts are blocked. Find the cause before restarting or removing any member.")
                 .withNext(COMPARE_HASHES)
-                .withNext("To accept the mismatch and allow restarts", "etcd-agentctl cancel " + run.id());
+                .withNext(new NextStep("To accept the mismatch and allow restarts", "etcd-agentctl cancel " + run.id())
+                        .onlyIf(NextStep.Condition.LOSS_ACCEPTED));
         awaitingAcknowledgement = true;
         while (!acknowledged) {
             run.reportProgress(mismatchNotice.text());
@@ -723,7 +725,9 @@ final class MemberReplacement {
                         .map(path -> "The old data was preserved: " + path)
                         .toList());
         if (!oldDataPaths.isEmpty() && !oldDataNeeded) {
-            notice = notice.withNext("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths));
+            notice = notice.withNext(
+                    new NextStep("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths))
+                            .optional());
         }
         return run.finish(
                 "removing the rescue timer and the disruption record",

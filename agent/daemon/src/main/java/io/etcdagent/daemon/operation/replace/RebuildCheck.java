@@ -15,6 +15,7 @@ import io.etcdagent.daemon.etcd.KeyPage;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.RebuildGates.Confirmation;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
@@ -216,6 +217,7 @@ public final class RebuildCheck {
                 .filter(peer -> !peer.member().id().equals(localId))
                 .map(peer -> new Peer(
                         peer.member().label(),
+                        peer.member().hostName(),
                         !peer.member().learner(),
                         peer.liveness(),
                         peer.status()
@@ -231,7 +233,8 @@ public final class RebuildCheck {
             case REFUSED -> Liveness.DEAD;
             case UNKNOWN -> Liveness.UNKNOWN;
         };
-        return new Peer(peerUrl.toString(), true, liveness, OptionalLong.empty(), OptionalLong.empty());
+        return new Peer(
+                peerUrl.toString(), UrlHost.of(peerUrl), true, liveness, OptionalLong.empty(), OptionalLong.empty());
     }
 
     /** Reads the revision of a member without a quorum, and returns 0 if that fails. */

@@ -82,11 +82,13 @@ final class RebuildDetector {
                             + " was not created by etcd-agentctl rebuild and may lack writes that exist on this node.",
                     List.of(
                             new NextStep(
-                                    "To keep this node's cluster, stop etcd on the hosts of the other one, then run",
-                                    "etcd-agentctl start"),
+                                            "To keep this node's cluster, stop etcd on the hosts of the other one, then run",
+                                            "etcd-agentctl start")
+                                    .optional(),
                             new NextStep(
-                                    "To discard this node's data",
-                                    "etcd-agentctl recover --yes --override data-unusable --reason 'restored manually'")));
+                                            "To discard this node's data",
+                                            "etcd-agentctl recover --yes --override data-unusable --reason 'restored manually'")
+                                    .onlyIf(NextStep.Condition.LOSS_ACCEPTED)));
         }
         return new FailureCause.Recoverable(
                 DiagnosisId.CLUSTER_REBUILT.wireName(),

@@ -31,6 +31,7 @@ import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -330,7 +331,7 @@ final class RebuildOperation extends Operation {
                             .withDetails(details)
                             .withDetail("Keep the lost hosts powered off, or disable etcd on them,"
                                     + " so that the old cluster cannot regain its quorum.")
-                            .withNext("On each other host, run", OtherClusters.JOIN_COMMAND));
+                            .withNext(NextStep.run(OtherClusters.JOIN_COMMAND).on(NextStep.Scope.OTHER_HOSTS)));
         }
         return OperationResult.of(
                 OperationState.FAILED,
@@ -338,9 +339,7 @@ final class RebuildOperation extends Operation {
                         .withDetail("Clients may also write to " + OtherClusters.describe(conflictingClusters)
                                 + ". Decide which cluster to keep.")
                         .withDetails(details)
-                        .withNext(
-                                "Stop etcd on all hosts of the other cluster, then run on one of them at a time",
-                                OtherClusters.JOIN_COMMAND));
+                        .withNext("To see how to discard one of them", "etcd-agentctl health"));
     }
 
     private static String describeRevision(RebuildManifest manifest) {

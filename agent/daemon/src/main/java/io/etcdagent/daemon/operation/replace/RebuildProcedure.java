@@ -118,7 +118,8 @@ public final class RebuildProcedure extends ReplacementProcedure {
                     Notice.of("Rebuild " + checkpoint.operationId() + " is waiting for etcd to serve the new data.")
                             .withDetail(e.getMessage())
                             .withNext(NextStep.diagnose())
-                            .withNext("To rebuild from other data", "etcd-agentctl rebuild --backup FILE")));
+                            .withNext(new NextStep("To rebuild from other data", "etcd-agentctl rebuild --backup FILE")
+                                    .onlyIf(NextStep.Condition.LOSS_ACCEPTED))));
         }
     }
 }

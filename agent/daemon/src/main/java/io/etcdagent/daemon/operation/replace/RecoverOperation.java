@@ -31,6 +31,7 @@ import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -304,10 +305,13 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         return Notice.of("Recovery " + operationId + " is suspended while another voter is down: " + labels + ".")
                 .withDetail("The dead member was removed, but etcd refuses to add the new one.")
                 .withDetail("The agent resumes the recovery once all other voters are healthy or removed.")
-                .withNext("On the host of " + labels, "etcd-agentctl diagnose")
-                .withNext(
-                        "If that host is permanently lost, run on a healthy host",
-                        "etcd-agentctl remove " + downVoters.get(0).id().hex());
+                .withNext(NextStep.run("etcd-agentctl diagnose")
+                        .on(downVoters.stream().map(Member::hostName).toList()))
+                .withNext(new NextStep(
+                                "If that host is permanently lost",
+                                "etcd-agentctl remove " + downVoters.get(0).id().hex())
+                        .on(NextStep.Scope.HEALTHY_HOST)
+                        .onlyIf(NextStep.Condition.HOST_LOST));
     }
 
     /** Ends a recovery that has removed the dead member but cannot add a new one. Another recovery can follow. */

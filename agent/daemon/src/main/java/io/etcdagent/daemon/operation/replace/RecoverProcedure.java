@@ -24,6 +24,7 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
@@ -130,11 +131,12 @@ public final class RecoverProcedure extends ReplacementProcedure {
         if (cluster.isListStale()) {
             memberData.completeInstallation(checkpoint);
             // The quorum may be permanently lost, so a rebuild must still be accepted.
-            return Optional.of(new PendingWork.MemberUnhealthy(
-                    Notice.of("Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
-                            .withDetail("A snapshot for use with rebuild --backup was saved before the recovery: "
-                                    + memberData.snapshotPath(checkpoint.operationId()))
-                            .withNext("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")));
+            return Optional.of(new PendingWork.MemberUnhealthy(Notice.of(
+                            "Recovery " + checkpoint.operationId() + " is waiting for a quorum.")
+                    .withDetail("A snapshot for use with rebuild --backup was saved before the recovery: "
+                            + memberData.snapshotPath(checkpoint.operationId()))
+                    .withNext(new NextStep("If the quorum is permanently lost", "etcd-agentctl rebuild --dry-run")
+                            .onlyIf(NextStep.Condition.QUORUM_LOST))));
         }
         return checkSuspension(checkpoint, cluster);
     }

@@ -97,7 +97,7 @@ public record RollbackAcceptance(
                 otherClusters.switchTo(restoredCluster);
             }
             detector.apply(acceptance);
-            return new AcceptedRollback(
+            return AcceptedRollback.of(
                     acceptance.clusterId(),
                     revision,
                     restoredCluster.voters().stream()
@@ -116,7 +116,9 @@ public record RollbackAcceptance(
         Optional<OtherCluster> replacement = cluster.replacementCluster();
         Optional<OtherClusters.Conflict> conflict = OtherClusters.findConflict(cluster, unit);
         if (replacement.isEmpty() && conflict.isPresent()) {
-            throw refused(conflict.get().cause() + " " + conflict.get().remedy());
+            throw new RequestRefusedException(
+                    RequestRefusedException.Reason.CONFLICT,
+                    Notice.of(conflict.get().cause()).withNext(conflict.get().nextSteps()));
         }
         if (replacement.isEmpty()) {
             if (cluster.clusterMismatch().isPresent()
