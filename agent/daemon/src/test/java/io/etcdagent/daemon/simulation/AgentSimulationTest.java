@@ -10,7 +10,7 @@ import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.rollout.Rollout;
-import io.etcdagent.daemon.simulation.SimulatedEtcd.Phase;
+import io.etcdagent.daemon.simulation.EtcdNode.Phase;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutState;

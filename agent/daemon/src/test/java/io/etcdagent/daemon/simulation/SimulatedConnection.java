@@ -3,9 +3,16 @@ package io.etcdagent.daemon.simulation;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdConnection.LeaseInfo;
+import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
+import io.etcdagent.daemon.etcd.EtcdConnection.SnapshotReceiver;
+import io.etcdagent.daemon.etcd.EtcdConnection.Watch;
+import io.etcdagent.daemon.etcd.EtcdConnection.WatchListener;
+import io.etcdagent.daemon.etcd.EtcdConnection.WatchStream;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
 import io.etcdagent.daemon.etcd.KeyPage;
+import io.etcdagent.daemon.etcd.KeyPages;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.LeaseId;
@@ -14,18 +21,18 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.simulation.SimulatedEtcd.Node;
-import io.etcdagent.daemon.simulation.SimulatedKeyStore.RejectedException;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;
+import java.io.IOException;
 import java.net.URI;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import javax.net.ssl.SSLHandshakeException;
 
-/** A connection from a simulated process to one member. Calls have latency, and requests or responses can be lost. */
+/** A connection from a simulated process to a client URL. Calls have latency, and requests or responses can be lost. */
 final class SimulatedConnection implements EtcdConnection {
 
     private static final Duration MIN_LATENCY = Duration.ofNanos(200_000);
@@ -35,24 +42,56 @@ final class SimulatedConnection implements EtcdConnection {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
 
-    /** The atomic server-side effect of a request. */
-    private interface Handler<T> {
-        T handle() throws RejectedException;
+    /** Who can make a call, and on which members. */
+    private enum Scope {
+        /** Any client, on any member. */
+        PUBLIC(false, true),
+        PUBLIC_ON_VOTERS(false, false),
+        /** A client that has logged in, on any member. */
+        USER(true, true),
+        USER_ON_VOTERS(true, false);
+
+        private final boolean requiresLogin;
+        private final boolean servedByLearners;
+
+        Scope(boolean requiresLogin, boolean servedByLearners) {
+            this.requiresLogin = requiresLogin;
+            this.servedByLearners = servedByLearners;
+        }
     }
 
-    private final Node member;
+    /** The atomic server-side effect of a request. */
+    private interface Handler<T> {
+        T handle(EtcdServer server) throws RejectedException, StalledException;
+    }
+
+    /** The effect of a request whose response is empty. */
+    private interface Action {
+        void run(EtcdServer server) throws RejectedException, StalledException;
+    }
+
+    /** An established connection, which ends when the process does. */
+    private record Channel(EtcdNode node, int epoch) {
+        boolean isOpen() {
+            return node.epoch() == epoch;
+        }
+    }
+
+    private final URI endpoint;
     private final String host;
     private final SimulatedEtcd etcd;
+    private final SimulatedNetwork network;
     private final Scheduler scheduler;
     private final SimulatedTime process;
 
-    /** The member's epoch when it last reported its cluster ID, or -1. */
-    private int statusEpoch = -1;
+    /** The channel on which the member last reported its cluster ID. */
+    private Optional<Channel> statusChannel = Optional.empty();
 
-    SimulatedConnection(Node member, String host, SimulatedEtcd etcd, Scheduler scheduler, SimulatedTime process) {
-        this.member = member;
+    SimulatedConnection(URI endpoint, String host, SimulatedEtcd etcd, Scheduler scheduler, SimulatedTime process) {
+        this.endpoint = endpoint;
         this.host = host;
         this.etcd = etcd;
+        this.network = etcd.network();
         this.scheduler = scheduler;
         this.process = process;
     }
@@ -61,16 +100,16 @@ final class SimulatedConnection implements EtcdConnection {
     private final class Request<T> {
         private final Object description;
         private final long deadlineNanos;
-        private final BooleanSupplier ready;
+        private final Scope scope;
         private final Handler<T> handler;
-        private final boolean lost = etcd.shouldLoseCall();
+        private final boolean lost = network.shouldLoseCall();
         private Optional<T> response = Optional.empty();
         private Optional<EtcdException> failure = Optional.empty();
 
-        private Request(Object description, long deadlineNanos, BooleanSupplier ready, Handler<T> handler) {
+        private Request(Object description, long deadlineNanos, Scope scope, Handler<T> handler) {
             this.description = description;
             this.deadlineNanos = deadlineNanos;
-            this.ready = ready;
+            this.scope = scope;
             this.handler = handler;
         }
 
@@ -85,57 +124,87 @@ final class SimulatedConnection implements EtcdConnection {
         }
 
         private void arrive() {
-            if (etcd.isConnected(host, member.host())) {
-                if (member.isListening()) {
-                    handle(member.epoch());
-                } else {
-                    failure = Optional.of(unreachable("connection refused"));
-                }
+            if (isConnected()) {
+                network.findClientListener(endpoint)
+                        .ifPresentOrElse(
+                                node -> handle(new Channel(node, node.epoch())), () -> fail("connection refused"));
             }
         }
 
         /** Executes the request as soon as the member is able to. */
-        private void handle(int epoch) {
-            if (member.epoch() != epoch) {
-                failure = Optional.of(unreachable("connection closed by the server"));
-            } else if (ready.getAsBoolean()) {
-                Optional<T> result = Optional.empty();
-                Optional<EtcdException> error = Optional.empty();
+        private void handle(Channel channel) {
+            if (!channel.isOpen()) {
+                fail("connection closed by the server");
+            } else if (channel.node().isReady() && network.access(host) == ClientAccess.TLS_REJECTED) {
+                failure = Optional.of(tlsRejection(endpoint));
+            } else {
                 try {
-                    result = Optional.of(handler.handle());
+                    T result = execute(channel.node());
+                    scheduler.record(endpoint.getHost(), "response:", description, result);
+                    reply(channel, Optional.of(result), Optional.empty());
                 } catch (RejectedException e) {
-                    error = Optional.of(rejected(e));
+                    scheduler.record(endpoint.getHost(), "response:", description, e);
+                    reply(
+                            channel,
+                            Optional.empty(),
+                            Optional.of(exception(e.kind(), "request was refused: " + e.getMessage())));
+                } catch (StalledException e) {
+                    if (scheduler.nanos() < deadlineNanos) {
+                        scheduler.schedule(POLL_INTERVAL, () -> handle(channel));
+                    }
                 }
-                scheduler.record(
-                        member.host(),
-                        "response:",
-                        description,
-                        error.<Object>map(EtcdException::getMessage).orElse(result));
-                reply(epoch, result, error);
-            } else if (scheduler.nanos() < deadlineNanos) {
-                scheduler.schedule(POLL_INTERVAL, () -> handle(epoch));
             }
         }
 
-        private void reply(int epoch, Optional<T> result, Optional<EtcdException> error) {
-            scheduler.schedule(randomLatency(), () -> {
-                if (member.epoch() != epoch) {
-                    failure = Optional.of(unreachable("connection closed by the server"));
-                } else if (!lost && etcd.isConnected(host, member.host())) {
+        private T execute(EtcdNode node) throws RejectedException, StalledException {
+            if (!node.isReady() || node.isDefragmenting()) {
+                throw new StalledException();
+            }
+            EtcdServer server = etcd.server(node);
+            if (!scope.servedByLearners && server.isLearner()) {
+                throw RejectedException.refused("rpc not supported for learner");
+            }
+            if (scope.requiresLogin && network.access(host) == ClientAccess.WRONG_PASSWORD) {
+                // A login begins with a linearizable read.
+                server.awaitQuorum();
+                throw loginFailure();
+            }
+            return handler.handle(server);
+        }
+
+        private void reply(Channel channel, Optional<T> result, Optional<EtcdException> error) {
+            scheduler.schedule(randomLatency().plus(channel.node().remainingDefragmentTime()), () -> {
+                if (!channel.isOpen()) {
+                    fail("connection closed by the server");
+                } else if (!lost && isConnected()) {
                     response = result;
                     failure = error;
                 }
             });
         }
 
-        private EtcdException unreachable(String cause) {
-            return new EtcdException(Kind.UNREACHABLE, endpoint() + ": \"" + description + "\" failed: " + cause);
+        private void fail(String cause) {
+            failure = Optional.of(exception(Kind.UNREACHABLE, cause));
         }
+    }
 
-        private EtcdException rejected(RejectedException cause) {
-            String message = endpoint() + ": \"" + description + "\" was rejected: " + cause.getMessage();
-            return new EtcdException(cause.kind(), message, cause);
-        }
+    static EtcdException tlsRejection(URI endpoint) {
+        return new EtcdException(
+                Kind.UNREACHABLE,
+                "server rejected the client certificate or TLS version: alert bad_certificate (" + endpoint + ")",
+                new SSLHandshakeException("Received fatal alert: bad_certificate"));
+    }
+
+    static RejectedException loginFailure() {
+        return new RejectedException(Kind.PERMISSION_DENIED, "authentication failed, invalid user ID or password");
+    }
+
+    private EtcdException exception(Kind kind, String detail) {
+        return new EtcdException(kind, detail + " (" + endpoint + ")");
+    }
+
+    private boolean isConnected() {
+        return network.isConnected(host, endpoint.getHost());
     }
 
     private Duration randomLatency() {
@@ -146,26 +215,22 @@ final class SimulatedConnection implements EtcdConnection {
      * Sends a request and waits for the response.
      *
      * @param description describes the call in the trace; must be immutable
-     * @param ready whether the member can execute the request now
      */
-    private <T> T call(Object description, Duration timeout, BooleanSupplier ready, Handler<T> handler)
-            throws EtcdException {
+    private <T> T call(Object description, Scope scope, Duration timeout, Handler<T> handler) throws EtcdException {
         // A crashed process must not send anything, not even from a finally block.
         scheduler.currentTask();
-        Request<T> request = new Request<>(description, scheduler.deadlineAfter(timeout), ready, handler);
+        Request<T> request = new Request<>(description, scheduler.deadlineAfter(timeout), scope, handler);
         request.send();
-        scheduler.waitUntil(request::isComplete, timeout, "call", member.host(), description);
+        scheduler.waitUntil(request::isComplete, timeout, "call", endpoint.getHost(), description);
         if (Thread.currentThread().isInterrupted()) {
             // As in gRPC, the call is canceled and the interrupt flag stays set.
-            throw request.unreachable("interrupted");
+            throw exception(Kind.UNREACHABLE, "interrupted");
         }
         // After a freeze, both the response and the timeout can be pending, and either may be seen first.
         boolean timedOutFirst =
                 scheduler.nanos() >= request.deadlineNanos && scheduler.random().nextBoolean();
         if (!request.isComplete() || timedOutFirst) {
-            throw new EtcdException(
-                    Kind.TIMEOUT,
-                    endpoint() + ": \"" + description + "\" timed out after " + timeout.toMillis() + " ms");
+            throw exception(Kind.TIMEOUT, "request timed out after " + timeout.toMillis() + " ms");
         }
         if (request.failure.isPresent()) {
             throw request.failure.get();
@@ -173,155 +238,213 @@ final class SimulatedConnection implements EtcdConnection {
         return request.response.orElseThrow();
     }
 
-    private <T> T callWithQuorum(Object description, Duration timeout, Handler<T> handler) throws EtcdException {
-        return call(description, timeout, member::hasQuorum, handler);
+    private void run(String description, Scope scope, Duration timeout, Action action) throws EtcdException {
+        call(description, scope, timeout, server -> {
+            action.run(server);
+            return "done";
+        });
     }
 
     @Override
     public URI endpoint() {
-        return member.endpoint();
+        return endpoint;
     }
 
     @Override
     public MemberList members(Duration timeout) throws EtcdException {
-        return call("list members", timeout, member::isReady, etcd::members);
+        return call(
+                "list members",
+                Scope.PUBLIC_ON_VOTERS,
+                timeout,
+                server -> server.data().members());
     }
 
     @Override
     public MemberStatus status(Duration timeout) throws EtcdException {
-        return call("status", timeout, member::isReady, () -> {
-            statusEpoch = member.epoch();
-            return etcd.status(member);
+        return call("status", Scope.PUBLIC, timeout, server -> {
+            statusChannel = Optional.of(new Channel(server.node(), server.node().epoch()));
+            return server.status();
         });
     }
 
     @Override
     public Optional<ClusterId> cachedClusterId() {
-        return statusEpoch == member.epoch() ? Optional.of(SimulatedEtcd.CLUSTER_ID) : Optional.empty();
+        return statusChannel
+                .filter(Channel::isOpen)
+                .map(channel -> channel.node().runningData().clusterId());
     }
 
     @Override
     public void linearizableRead(Duration timeout) throws EtcdException {
-        revision(timeout);
-    }
-
-    @Override
-    public List<Alarm> alarms(Duration timeout) throws EtcdException {
-        return callWithQuorum("list alarms", timeout, etcd::alarms);
-    }
-
-    @Override
-    public void moveLeader(MemberId target, Duration timeout) throws EtcdException {
-        callWithQuorum("move leadership to " + target, timeout, () -> {
-            etcd.moveLeader(member, target);
-            return "done";
-        });
+        try {
+            revision(timeout);
+        } catch (EtcdException e) {
+            if (e.kind() != Kind.PERMISSION_DENIED) {
+                throw e;
+            }
+        }
     }
 
     @Override
     public long revision(Duration timeout) throws EtcdException {
-        long readRevision =
-                callWithQuorum("get revision", timeout, () -> etcd.keys().revision());
-        etcd.recordRead(host, member, readRevision);
-        return readRevision;
+        long revision = call(
+                "get revision",
+                Scope.USER_ON_VOTERS,
+                timeout,
+                server -> server.read().revision());
+        etcd.recordRead(host, endpoint.getHost(), revision);
+        return revision;
     }
 
     @Override
     public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
-        return callWithQuorum("get " + key, timeout, () -> etcd.keys().get(key));
+        return call(
+                "get " + key,
+                Scope.USER_ON_VOTERS,
+                timeout,
+                server -> server.read().get(key));
     }
 
     @Override
     public List<KeyValue> list(String prefix, Duration timeout) throws EtcdException {
-        return callWithQuorum(
-                "list keys under " + prefix, timeout, () -> etcd.keys().list(prefix));
+        return call(
+                "list keys under " + prefix,
+                Scope.USER_ON_VOTERS,
+                timeout,
+                server -> server.read().list(prefix));
+    }
+
+    /** Returns only the header of the response, which is all that operations read. */
+    @Override
+    public Optional<KeyPage> readPage(PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller)
+            throws EtcdException {
+        Scope scope = request.serializable() ? Scope.USER : Scope.USER_ON_VOTERS;
+        return Optional.of(call("read a page", scope, timeout, server -> {
+            SimulatedKeyStore keys = request.serializable() ? server.readLocally() : server.read();
+            return KeyPages.empty(server.data().clusterId(), server.data().memberId(), keys.revision());
+        }));
     }
 
     @Override
     public Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException {
-        return callWithQuorum(transaction, timeout, () -> etcd.commit(transaction));
-    }
-
-    @Override
-    public LeaseId grantLease(Duration timeToLive, Duration timeout) throws EtcdException {
-        return callWithQuorum("grant a lease", timeout, () -> new LeaseId(etcd.grant(timeToLive)));
-    }
-
-    @Override
-    public Duration keepAlive(LeaseId lease, Duration timeout) throws EtcdException {
-        return call("renew lease " + lease, timeout, member::isConnectedToLeader, () -> etcd.keepAlive(lease.value()));
-    }
-
-    @Override
-    public void revokeLease(LeaseId lease, Duration timeout) throws EtcdException {
-        callWithQuorum("revoke lease " + lease, timeout, () -> {
-            etcd.expire(lease.value());
-            return "done";
-        });
+        return call(transaction, Scope.USER_ON_VOTERS, timeout, server -> server.commit(transaction));
     }
 
     @Override
     public Watch watch(String prefix, WatchListener listener) {
-        SimulatedWatch watch = new SimulatedWatch(member, host, prefix, listener, etcd, scheduler);
+        SimulatedWatch watch = new SimulatedWatch(endpoint, host, prefix, listener, etcd, scheduler);
         process.start("watch " + prefix, watch);
         return watch;
     }
 
-    // Restarts, rollouts and backups do not use the following calls.
+    @Override
+    public LeaseId grantLease(Duration timeToLive, Duration timeout) throws EtcdException {
+        return call("grant a lease", Scope.PUBLIC_ON_VOTERS, timeout, server -> server.grantLease(timeToLive));
+    }
+
+    @Override
+    public Duration keepAlive(LeaseId lease, Duration timeout) throws EtcdException {
+        return call(
+                "renew lease " + lease,
+                Scope.PUBLIC_ON_VOTERS,
+                timeout,
+                server -> server.awaitLeader().keepAlive(lease.value()));
+    }
+
+    @Override
+    public void revokeLease(LeaseId lease, Duration timeout) throws EtcdException {
+        run("revoke lease " + lease, Scope.PUBLIC_ON_VOTERS, timeout, server -> server.revokeLease(lease));
+    }
+
+    @Override
+    public Member addMember(List<URI> peerUrls, boolean learner, Duration timeout) throws EtcdException {
+        return call(
+                "add a member at " + peerUrls,
+                Scope.USER_ON_VOTERS,
+                timeout,
+                server -> membership(server).add(peerUrls.get(0), learner));
+    }
+
+    @Override
+    public MemberList removeMember(MemberId id, Duration timeout) throws EtcdException {
+        return call(
+                "remove member " + id,
+                Scope.USER_ON_VOTERS,
+                timeout,
+                server -> membership(server).remove(id));
+    }
+
+    @Override
+    public MemberList updateMember(MemberId id, List<URI> peerUrls, Duration timeout) throws EtcdException {
+        return call(
+                "update member " + id,
+                Scope.USER_ON_VOTERS,
+                timeout,
+                server -> membership(server).update(id, peerUrls.get(0)));
+    }
+
+    @Override
+    public MemberList promoteMember(MemberId learner, Duration timeout) throws EtcdException {
+        return call(
+                "promote learner " + learner,
+                Scope.USER_ON_VOTERS,
+                timeout,
+                server -> membership(server).promote(learner));
+    }
+
+    private MembershipServer membership(EtcdServer server) {
+        return new MembershipServer(server, network);
+    }
+
+    @Override
+    public List<Alarm> alarms(Duration timeout) throws EtcdException {
+        return call("list alarms", Scope.PUBLIC_ON_VOTERS, timeout, EtcdServer::alarms);
+    }
+
+    @Override
+    public void disarm(Alarm alarm, Duration timeout) throws EtcdException {
+        run("disarm " + alarm, Scope.PUBLIC_ON_VOTERS, timeout, server -> server.disarm(alarm));
+    }
+
+    @Override
+    public void moveLeader(MemberId target, Duration timeout) throws EtcdException {
+        run("move leadership to " + target, Scope.PUBLIC_ON_VOTERS, timeout, server -> server.moveLeader(target));
+    }
+
+    @Override
+    public void defragment(Duration timeout) throws EtcdException {
+        run("defragment", Scope.USER_ON_VOTERS, timeout, EtcdServer::defragment);
+    }
+
+    @Override
+    public KvHash hashKv(long revision, Duration timeout) throws EtcdException {
+        return call("hash revision " + revision, Scope.USER_ON_VOTERS, timeout, server -> server.hashKv(revision));
+    }
+
+    @Override
+    public void compact(long revision, Duration timeout) throws EtcdException {
+        run("compact to revision " + revision, Scope.PUBLIC_ON_VOTERS, timeout, server -> server.compact(revision));
+    }
+
+    @Override
+    public void snapshot(SnapshotReceiver receiver, Duration timeout, Duration idleTimeout)
+            throws EtcdException, IOException {
+        byte[] database = etcd.encodeSnapshot(call("take a snapshot", Scope.USER, idleTimeout, EtcdServer::data));
+        receiver.accept(ByteBuffer.wrap(database), 0);
+        receiver.accept(ByteBuffer.wrap(Digests.of("SHA-256", database)), 0);
+    }
+
+    /** Returns no users. Operations make this call only to check their permissions. */
+    @Override
+    public UsersView users(Duration timeout) throws EtcdException {
+        run("list users", Scope.USER_ON_VOTERS, timeout, EtcdServer::awaitQuorum);
+        return new UsersView(List.of());
+    }
+
+    // Only the commands that inspect data use the following calls.
 
     private static UnsupportedOperationException notSimulated() {
         return new UnsupportedOperationException("not implemented by SimulatedConnection");
-    }
-
-    @Override
-    public void disarm(Alarm alarm, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public Member addMember(List<URI> peerUrls, boolean learner, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public MemberList removeMember(MemberId id, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public MemberList updateMember(MemberId id, List<URI> peerUrls, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public MemberList promoteMember(MemberId learner, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public void defragment(Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public KvHash hashKv(long revision, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public void compact(long revision, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public void snapshot(SnapshotReceiver receiver, Duration timeout, Duration idleTimeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public Optional<KeyPage> readPage(
-            PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller) {
-        throw notSimulated();
     }
 
     @Override
@@ -336,11 +459,6 @@ final class SimulatedConnection implements EtcdConnection {
 
     @Override
     public LeaseInfo lease(LeaseId lease, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public UsersView users(Duration timeout) {
         throw notSimulated();
     }
 

@@ -1,52 +1,102 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.EtcdException.Kind;
 import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.etcd.Transaction.Comparison;
 import io.etcdagent.daemon.etcd.Transaction.Write;
+import java.math.BigInteger;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.function.Consumer;
-import java.util.function.LongPredicate;
+import org.jspecify.annotations.Nullable;
 
-/** The committed key-value state of a simulated cluster, with etcd's revision semantics. */
+/**
+ * The keys of a simulated cluster at one revision, with etcd's revision semantics. Immutable. A write copies the map of
+ * keys, which is cheap because the simulated clients use only a few.
+ */
 final class SimulatedKeyStore {
 
-    /** Thrown when etcd rejects a request without changing anything. The messages match those of a real etcd. */
-    static final class RejectedException extends Exception {
-        private static final long serialVersionUID = 1;
+    static final SimulatedKeyStore EMPTY =
+            new SimulatedKeyStore(null, 1, new TreeMap<>(), List.of(), 0, new Usage(0, 0), BigInteger.ZERO);
 
-        private final Kind kind;
-
-        RejectedException(Kind kind, String message) {
-            super("etcdserver: " + message, null, false, false);
-            this.kind = kind;
-        }
-
-        Kind kind() {
-            return kind;
+    /**
+     * Byte counts, summed over all revisions.
+     *
+     * @param obsolete the part of {@code written} that a compaction can free
+     */
+    record Usage(long written, long obsolete) {
+        Usage plus(long writtenBytes, long obsoleteBytes) {
+            return new Usage(written + writtenBytes, obsolete + obsoleteBytes);
         }
     }
 
-    private final Consumer<List<String>> changeListener;
+    private final @Nullable SimulatedKeyStore previous;
+    private final long revision;
 
     /** Keys must be ASCII, because etcd sorts by bytes and this map by UTF-16 code units. */
-    private final SortedMap<String, KeyValue> keys = new TreeMap<>();
+    private final SortedMap<String, KeyValue> keys;
 
-    private long revision = 1;
+    private final List<String> changedKeys;
+    private final int hash;
+    private final Usage usage;
 
-    /** Creates a store that passes the keys changed by each revision to {@code changeListener}. */
-    SimulatedKeyStore(Consumer<List<String>> changeListener) {
-        this.changeListener = changeListener;
+    /** Has the bit {@link AcknowledgedWrite#id} set for each client write up to this revision. */
+    private final BigInteger clientWrites;
+
+    private SimulatedKeyStore(
+            @Nullable SimulatedKeyStore previous,
+            long revision,
+            SortedMap<String, KeyValue> keys,
+            List<String> changedKeys,
+            int hash,
+            Usage usage,
+            BigInteger clientWrites) {
+        this.previous = previous;
+        this.revision = revision;
+        this.keys = keys;
+        this.changedKeys = changedKeys;
+        this.hash = hash;
+        this.usage = usage;
+        this.clientWrites = clientWrites;
     }
 
     long revision() {
         return revision;
+    }
+
+    /** Returns a hash of all changes up to this revision. */
+    int hash() {
+        return hash;
+    }
+
+    Usage usage() {
+        return usage;
+    }
+
+    boolean containsClientWrite(int id) {
+        return clientWrites.testBit(id);
+    }
+
+    /** Returns the store as it was at an earlier revision. */
+    SimulatedKeyStore at(long pastRevision) {
+        SimulatedKeyStore store = this;
+        while (store.revision > pastRevision && store.previous != null) {
+            store = store.previous;
+        }
+        return store;
+    }
+
+    /** Returns the keys that each revision after the given one changed, oldest first. */
+    List<List<String>> changesSince(long pastRevision) {
+        List<List<String>> changes = new ArrayList<>();
+        for (SimulatedKeyStore store = this; store != null && store.revision > pastRevision; store = store.previous) {
+            changes.add(store.changedKeys);
+        }
+        Collections.reverse(changes);
+        return changes;
     }
 
     Optional<KeyValue> get(String key) {
@@ -61,56 +111,74 @@ final class SimulatedKeyStore {
                 .toList();
     }
 
-    /**
-     * Applies all writes in one revision if all comparisons match.
-     *
-     * @param transaction must not write a key twice
-     */
-    Transaction.Outcome commit(Transaction transaction, LongPredicate leaseExists) throws RejectedException {
-        if (!transaction.comparisons().stream().allMatch(this::matches)) {
-            return new Transaction.Outcome(false, revision);
-        }
-        for (Write write : transaction.writes()) {
-            if (write.lease() != 0 && !leaseExists.test(write.lease())) {
-                throw new RejectedException(Kind.NOT_FOUND, "requested lease not found");
-            }
-        }
-        write(transaction.writes());
-        return new Transaction.Outcome(true, revision);
-    }
-
-    private boolean matches(Comparison comparison) {
+    boolean matches(Comparison comparison) {
         long actual = get(comparison.key())
                 .map(key -> comparison.byCreateRevision() ? key.createRevision() : key.modRevision())
                 .orElse(0L);
         return actual == comparison.revision();
     }
 
-    private void write(List<Write> writes) {
-        List<String> changedKeys = new ArrayList<>();
-        long nextRevision = revision + 1;
+    /**
+     * Applies all writes in one revision, or returns this store if they change nothing.
+     *
+     * @param writes must not name a key twice
+     */
+    SimulatedKeyStore write(List<Write> writes) {
+        SortedMap<String, KeyValue> newKeys = new TreeMap<>(keys);
+        List<String> changed = new ArrayList<>();
+        Usage newUsage = usage;
         for (Write write : writes) {
-            String key = write.key();
+            KeyValue old = newKeys.remove(write.key());
             if (write.value().isPresent()) {
-                String value = write.value().get();
-                long createRevision = get(key).map(KeyValue::createRevision).orElse(nextRevision);
-                keys.put(key, new KeyValue(key, value, createRevision, nextRevision, write.lease()));
-                changedKeys.add(key);
-            } else if (keys.remove(key) != null) {
-                changedKeys.add(key);
+                long createRevision = old == null ? revision + 1 : old.createRevision();
+                KeyValue key =
+                        new KeyValue(write.key(), write.value().get(), createRevision, revision + 1, write.lease());
+                newKeys.put(write.key(), key);
+                newUsage = newUsage.plus(size(key), 0);
+            }
+            if (old != null) {
+                newUsage = newUsage.plus(0, size(old));
+            }
+            if (old != null || write.value().isPresent()) {
+                changed.add(write.key());
             }
         }
-        if (!changedKeys.isEmpty()) {
-            revision = nextRevision;
-            changeListener.accept(changedKeys);
-        }
+        return changed.isEmpty()
+                ? this
+                : new SimulatedKeyStore(
+                        this, revision + 1, newKeys, changed, 31 * hash + writes.hashCode(), newUsage, clientWrites);
+    }
+
+    private static long size(KeyValue key) {
+        return (long) key.key().length() + key.value().length();
     }
 
     /** Deletes all keys of a lease in one revision. */
-    void deleteLeaseKeys(long lease) {
-        write(keys.values().stream()
+    SimulatedKeyStore deleteLeaseKeys(long lease) {
+        return write(keys.values().stream()
                 .filter(key -> key.lease() == lease)
                 .map(key -> new Write(key.key(), Optional.empty(), 0))
                 .toList());
+    }
+
+    /**
+     * Marks this revision as a client's write.
+     *
+     * @param padding the size of further data that the write stands for
+     */
+    SimulatedKeyStore asClientWrite(int id, Usage padding) {
+        return new SimulatedKeyStore(
+                previous,
+                revision,
+                keys,
+                changedKeys,
+                hash,
+                usage.plus(padding.written(), padding.obsolete()),
+                clientWrites.setBit(id));
+    }
+
+    /** Advances the revision without changing a key. */
+    SimulatedKeyStore bump(long revisions) {
+        return new SimulatedKeyStore(this, revision + revisions, keys, List.of(), hash + 1, usage, clientWrites);
     }
 }

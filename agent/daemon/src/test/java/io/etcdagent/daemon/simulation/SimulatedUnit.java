@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.simulation.SimulatedEtcd.Node;
-import io.etcdagent.daemon.simulation.SimulatedEtcd.Phase;
+import io.etcdagent.daemon.simulation.EtcdNode.Phase;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
@@ -20,7 +19,7 @@ final class SimulatedUnit extends FakeUnit {
 
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;
-    private final Node node;
+    private final EtcdNode node;
     private final SimulatedRescueTimer timer = new SimulatedRescueTimer();
     private Runnable beforeStop = () -> {};
     private Runnable beforeTimerCheck = () -> {};
@@ -37,7 +36,7 @@ final class SimulatedUnit extends FakeUnit {
     private boolean autoRestartPending;
     private boolean booting;
 
-    /** The {@link Node#epoch} after the last completed stop. */
+    /** The {@link EtcdNode#epoch} after the last completed stop. */
     private int stoppedEpoch = -1;
 
     /** Whether a start was requested since the last stop, successfully or not. */

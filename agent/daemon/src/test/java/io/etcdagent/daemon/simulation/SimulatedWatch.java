@@ -3,11 +3,12 @@ package io.etcdagent.daemon.simulation;
 import io.etcdagent.daemon.etcd.EtcdConnection.Watch;
 import io.etcdagent.daemon.etcd.EtcdConnection.WatchListener;
 import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.simulation.SimulatedEtcd.Node;
-import io.etcdagent.daemon.simulation.SimulatedKeyStore.RejectedException;
+import io.etcdagent.daemon.etcd.EtcdException.Kind;
+import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
+import java.util.Optional;
 import java.util.Queue;
 import org.jspecify.annotations.Nullable;
 
@@ -19,22 +20,20 @@ final class SimulatedWatch implements Watch, Runnable {
 
     private static final Duration MAX_LATENCY = Duration.ofMillis(5);
 
-    private record WatchEvent(List<String> keys, long index) {}
-
-    private final Node member;
+    private final URI endpoint;
     private final String host;
     private final String prefix;
     private final WatchListener listener;
     private final SimulatedEtcd etcd;
     private final Scheduler scheduler;
-    private final Queue<WatchEvent> pendingEvents = new ArrayDeque<>();
+    private final Queue<List<String>> pendingEvents = new ArrayDeque<>();
     private @Nullable String cancelReason;
     private boolean closed;
 
     /** Creates a watch for a client on {@code host}. */
     SimulatedWatch(
-            Node member, String host, String prefix, WatchListener listener, SimulatedEtcd etcd, Scheduler scheduler) {
-        this.member = member;
+            URI endpoint, String host, String prefix, WatchListener listener, SimulatedEtcd etcd, Scheduler scheduler) {
+        this.endpoint = endpoint;
         this.host = host;
         this.prefix = prefix;
         this.listener = listener;
@@ -44,75 +43,97 @@ final class SimulatedWatch implements Watch, Runnable {
 
     @Override
     public void run() {
-        try {
-            String reason = deliverEvents();
-            if (!closed) {
-                listener.onError(new EtcdException(
-                        EtcdException.Kind.UNREACHABLE,
-                        member.endpoint() + ": \"watch keys under " + prefix + "\" failed: " + reason));
-            }
-        } finally {
-            etcd.removeWatch(this);
+        scheduler.sleep(
+                scheduler.randomDuration(Duration.ZERO, MAX_LATENCY), "call", endpoint.getHost(), "watch", prefix);
+        EtcdException error = etcd.network()
+                .findClientListener(endpoint)
+                .map(this::watch)
+                .orElseGet(() -> failure(Kind.UNREACHABLE, "connection refused"));
+        if (!closed) {
+            listener.onError(error);
         }
     }
 
-    /** Delivers events until the watch ends, and returns the reason. */
-    private String deliverEvents() {
-        scheduler.sleep(scheduler.randomDuration(Duration.ZERO, MAX_LATENCY), "call", member.host(), "watch", prefix);
+    /** Runs the watch until it ends, and returns the reason. */
+    private EtcdException watch(EtcdNode member) {
         int epoch = member.epoch();
-        if (!member.isListening()) {
-            return "connection refused";
-        }
         scheduler.waitUntil(
-                () -> closed || member.epoch() != epoch || (isConnected() && member.isReady()),
+                () -> hasEnded(member, epoch) || (isConnected() && member.isReady()),
                 KEEPALIVE_TIMEOUT,
                 "await connection");
-        if (closed || member.epoch() != epoch || !isConnected() || !member.isReady()) {
-            return "timed out";
+        if (hasEnded(member, epoch) || !isConnected() || !member.isReady()) {
+            return failure(Kind.UNREACHABLE, "timed out");
         }
+        Optional<EtcdException> rejection = findRejection(member);
+        if (rejection.isPresent()) {
+            return rejection.get();
+        }
+        member.addWatch(this);
         try {
-            etcd.addWatch(this, member);
-        } catch (RejectedException e) {
-            return String.valueOf(e.getMessage());
+            listener.onStart();
+            return failure(Kind.UNREACHABLE, deliverEvents(member, epoch));
+        } finally {
+            member.removeWatch(this);
         }
-        listener.onStart();
+    }
+
+    private Optional<EtcdException> findRejection(EtcdNode member) {
+        ClientAccess access = etcd.network().access(host);
+        if (access == ClientAccess.TLS_REJECTED) {
+            return Optional.of(SimulatedConnection.tlsRejection(endpoint));
+        }
+        if (etcd.server(member).isLearner()) {
+            return Optional.of(failure(Kind.REFUSED, "etcdserver: rpc not supported for learner"));
+        }
+        if (member.leader().isEmpty()) {
+            return Optional.of(failure(Kind.NO_LEADER, "etcdserver: no leader"));
+        }
+        return access == ClientAccess.WRONG_PASSWORD
+                ? Optional.of(failure(Kind.PERMISSION_DENIED, "etcdserver: user name is empty"))
+                : Optional.empty();
+    }
+
+    /** Delivers events until the watch ends, and returns the reason. */
+    private String deliverEvents(EtcdNode member, int epoch) {
         while (true) {
             scheduler.waitUntil(
-                    () -> hasEnded(epoch) || !isConnected() || hasDeliverableEvent(),
+                    () -> hasEnded(member, epoch) || !isConnected() || !pendingEvents.isEmpty(),
                     Scheduler.FOREVER,
                     "await events",
                     prefix);
-            if (hasEnded(epoch)) {
+            if (hasEnded(member, epoch)) {
                 return cancelReason == null ? "connection closed by the server" : cancelReason;
             }
             if (isConnected()) {
-                listener.onChange(pendingEvents.remove().keys());
+                listener.onChange(pendingEvents.remove());
             } else if (!scheduler.waitUntil(
-                    () -> hasEnded(epoch) || isConnected(), KEEPALIVE_TIMEOUT, "partitioned from", member.host())) {
+                    () -> hasEnded(member, epoch) || isConnected(),
+                    KEEPALIVE_TIMEOUT,
+                    "partitioned from",
+                    member.host())) {
                 return "timed out";
             }
         }
     }
 
-    private boolean hasEnded(int epoch) {
+    private EtcdException failure(Kind kind, String reason) {
+        return new EtcdException(kind, "watch of prefix " + prefix + " failed: " + reason + " (" + endpoint + ")");
+    }
+
+    private boolean hasEnded(EtcdNode member, int epoch) {
         return closed || cancelReason != null || member.epoch() != epoch;
     }
 
     private boolean isConnected() {
-        return etcd.isConnected(host, member.host());
+        return etcd.isConnected(host, endpoint.getHost());
     }
 
-    private boolean hasDeliverableEvent() {
-        return !pendingEvents.isEmpty()
-                && member.hasApplied(pendingEvents.element().index());
-    }
-
-    /** Queues the changes of a log entry. They are delivered once the member has applied it. */
-    void enqueue(List<String> keys, long index) {
+    /** Queues the changes of a revision that the member has applied. */
+    void enqueue(List<String> keys) {
         List<String> watchedKeys =
                 keys.stream().filter(key -> key.startsWith(prefix)).toList();
         if (!watchedKeys.isEmpty()) {
-            pendingEvents.add(new WatchEvent(watchedKeys, index));
+            pendingEvents.add(watchedKeys);
         }
     }
 

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.function.Executable;
  * Tests how the simulated faults appear to a client. They cannot be compared with a real etcd, because they depend on
  * exact timing.
  */
-class SimulatedHostTest {
+class SimulatedEtcdTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
     private static final Duration MINUTE = Duration.ofMinutes(1);

@@ -1,0 +1,11 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.etcd.ClusterId;
+
+/**
+ * A write for which a client has received a successful response.
+ *
+ * @param id unique within a run
+ * @param index the index of its log entry
+ */
+record AcknowledgedWrite(int id, ClusterId clusterId, long revision, long index, long atNanos) {}

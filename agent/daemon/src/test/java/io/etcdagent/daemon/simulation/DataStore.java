@@ -1,0 +1,29 @@
+package io.etcdagent.daemon.simulation;
+
+import java.util.Optional;
+
+/** The data directory of a simulated etcd process. */
+interface DataStore {
+
+    /** Whether etcd can use the directory. */
+    enum Condition {
+        USABLE,
+        /** The start barrier is in place. A running etcd is not affected. */
+        BLOCKED,
+        /** The disk is full. etcd cannot start, and a running etcd exits after a few more log entries. */
+        FULL,
+        /** The WAL is corrupt. A running etcd is not affected. */
+        DAMAGED
+    }
+
+    Condition condition();
+
+    /** Returns the data, or empty if the directory has no WAL. */
+    Optional<EtcdData> read();
+
+    /** Replaces the data durably, and creates the files if necessary. Called for every log entry. */
+    void write(EtcdData data);
+
+    /** Creates the database file, which etcd does before it finds out whether it can bootstrap. */
+    default void createEmptyDatabase() {}
+}
