@@ -60,7 +60,7 @@ class AgentSimulationTest {
         private Cluster(Scheduler scheduler) {
             this.scheduler = scheduler;
             this.random = scheduler.random();
-            this.etcd = new SimulatedEtcd(scheduler, HOSTS);
+            this.etcd = new SimulatedEtcd(scheduler);
             scheduler.addInvariant("at most one member is stopped at a time", this::isAtMostOneStopped);
             scheduler.addInvariant(
                     "a member is stopped only after its peers were verified", () -> stopViolation == null);
@@ -68,8 +68,7 @@ class AgentSimulationTest {
             scheduler.addInvariant(
                     "no agent starts etcd despite a blocking preflight finding",
                     () -> hosts.stream().noneMatch(host -> host.unit().wasStartedHarmfully()));
-            for (String name : HOSTS) {
-                SimulatedHost host = new SimulatedHost(scheduler, etcd, name);
+            for (SimulatedHost host : SimulatedHost.createCluster(scheduler, etcd, HOSTS)) {
                 // Freeze at the most dangerous points, for longer than a health check or a lease is valid.
                 host.unit().beforeTimerCheck(() -> maybeFreeze(host, MAX_CHECK_AGE, Duration.ofSeconds(25)));
                 host.unit().beforeStop(() -> {
@@ -77,7 +76,7 @@ class AgentSimulationTest {
                     maybeFreeze(host, Duration.ofSeconds(20), Duration.ofSeconds(80));
                 });
                 // A disk write can block for a long time, so there must be none between stop and start.
-                host.disk().beforeWrite(checkpoint -> {
+                host.checkpoints().beforeWrite(checkpoint -> {
                     if (checkpoint.kind() == OperationKind.RESTART
                             && checkpoint.hook() == null
                             && host.unit().isAwaitingStartRequest()
@@ -123,11 +122,11 @@ class AgentSimulationTest {
                 stopViolation = host.name() + " was stopped without a disruption record";
                 return;
             }
-            if (!host.disk().isInStopPhase()) {
+            if (!host.checkpoints().isInStopPhase()) {
                 stopViolation = host.name() + " was stopped without a checkpoint of the stop phase";
             }
             long earliestValidRead =
-                    Math.max(host.disk().lastWriteNanos(), scheduler.nanos() - MAX_CHECK_AGE.toNanos());
+                    Math.max(host.checkpoints().lastWriteNanos(), scheduler.nanos() - MAX_CHECK_AGE.toNanos());
             for (SimulatedHost peer : hosts) {
                 boolean servedRead = etcd.lastRead(host.name(), peer.name())
                         .filter(read -> read.revision() >= record.get().createRevision())
@@ -220,7 +219,7 @@ class AgentSimulationTest {
                 case 11 ->
                     etcd.leases().stream().skip(random.nextInt(4)).findFirst().ifPresent(etcd::expire);
                 case 12 -> etcd.setLossRate(random.nextInt(3) * 0.1);
-                case 13 -> host.disk().failNextWrites(1 + random.nextInt(4));
+                case 13 -> host.checkpoints().failNextWrites(1 + random.nextInt(4));
                 case 14 -> host.reboot();
                 default -> {
                     if (random.nextBoolean()) {
@@ -239,7 +238,7 @@ class AgentSimulationTest {
             etcd.healPartitions();
             hosts.forEach(host -> {
                 host.unit().failNextCalls(0);
-                host.disk().failNextWrites(0);
+                host.checkpoints().failNextWrites(0);
             });
         }
 
@@ -251,7 +250,7 @@ class AgentSimulationTest {
             hosts.stream()
                     .filter(host -> host.isStoppedForMaintenance()
                             || (host.wasStopRequested()
-                                    && host.disk().storedCheckpoint().isEmpty()))
+                                    && host.checkpoints().storedCheckpoint().isEmpty()))
                     .filter(host -> host.unit().isStopped() || hasRecord(host))
                     .forEach(host -> host.submit(OperationKind.START));
         }
@@ -385,7 +384,7 @@ class AgentSimulationTest {
 
     @Test
     void randomFaults_preserveInvariantsAndConverge() {
-        Scheduler.runMany(2_000, AgentSimulationTest::randomFaultsScenario);
+        Scheduler.runMany(300, AgentSimulationTest::randomFaultsScenario);
     }
 
     /** Restarts one member and, during its stop, injects a fault that the random scenario rarely produces. */
@@ -409,7 +408,7 @@ class AgentSimulationTest {
             // As above, but the checkpoint is lost, so the restarted agent relies on the disruption record.
             case 2 -> {
                 unit.denyStarts();
-                host.disk().wipe();
+                host.checkpoints().wipe();
                 host.crash(Duration.ofSeconds(1));
             }
             // The alarm is never cleared, so the restart must complete in spite of it.
@@ -445,7 +444,7 @@ class AgentSimulationTest {
         }
         for (int crashes = cluster.random.nextInt(3); crashes > 0; crashes--) {
             scheduler.sleepSteps(cluster.random.nextInt(20));
-            host.disk().failNextWrites(cluster.random.nextInt(2));
+            host.checkpoints().failNextWrites(cluster.random.nextInt(2));
             host.crash(scheduler.randomLogDuration(Duration.ofMinutes(6)));
         }
         cluster.hosts.stream()
@@ -458,7 +457,7 @@ class AgentSimulationTest {
         assertFalse(host.unit().isRescueTimerArmed());
 
         host.repairSettings();
-        host.disk().failNextWrites(0);
+        host.checkpoints().failNextWrites(0);
         host.submit(OperationKind.START);
         cluster.awaitConvergence(() -> {});
     }

@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
-import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.MemberId;
 import java.nio.file.Path;
@@ -31,50 +30,25 @@ class BackupSimulationTest {
     private static final class Host extends BackupFiles {
         private final Cluster cluster;
         private final String name;
-        private final SimulatedUnit unit;
-        private final SimulatedRebootHook hooks;
-        private final SimulatedDisk disk;
-        private final MemberCache memberCache;
-        private SimulatedTime process;
+        private final SimulatedHost host;
         private boolean diskFull;
         private boolean backingUp;
 
-        private Host(Cluster cluster, String name) {
-            super(Path.of("/backups"), name, new Retention(1, INTERVAL), cluster.scheduler.newProcess("disk"));
+        private Host(Cluster cluster, SimulatedHost host) {
+            super(
+                    host.disk().path("/backups"),
+                    host.name(),
+                    new Retention(1, INTERVAL),
+                    cluster.scheduler.newProcess("disk"));
             this.cluster = cluster;
-            this.name = name;
-            this.unit = new SimulatedUnit(cluster.scheduler, cluster.etcd, name);
-            this.hooks = new SimulatedRebootHook(cluster.scheduler, unit::isStopped, () -> {});
-            this.disk = new SimulatedDisk(cluster.scheduler);
-            this.memberCache = SimulatedAgent.memberCache(cluster.scheduler);
-            this.process = startAgent(Duration.ZERO);
-        }
-
-        private SimulatedTime startAgent(Duration delay) {
-            SimulatedTime agentProcess = cluster.scheduler.newProcess(name);
-            agentProcess.start("main", () -> {
-                cluster.scheduler.sleep(delay, "start delay");
-                SimulatedAgent agent = new SimulatedAgent(
-                        agentProcess,
-                        name,
-                        cluster.etcd.endpoint(name),
-                        cluster.etcd,
-                        unit,
-                        hooks,
-                        hooks::bootId,
-                        disk,
-                        memberCache);
-                agent.start();
-                agent.backups(INTERVAL, this).start();
-            });
-            return agentProcess;
+            this.name = host.name();
+            this.host = host;
+            host.onAgentStarted(agent -> agent.backups(INTERVAL, this).start());
         }
 
         private void crash() {
-            SimulatedTime oldProcess = process;
-            process = startAgent(cluster.scheduler.randomDuration(Duration.ofSeconds(1), INTERVAL));
             backingUp = false;
-            oldProcess.crash();
+            host.crash(cluster.scheduler.randomDuration(Duration.ofSeconds(1), INTERVAL));
         }
 
         @Override
@@ -99,7 +73,12 @@ class BackupSimulationTest {
                     cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "take backup");
             backingUp = false;
             cluster.completedBackups.add(new CompletedBackup(name, startNanos));
-            return new Backup(Path.of("/backups/etcd.db"), process.now(), 1, 1, false);
+            return new Backup(
+                    Path.of("/backups/etcd.db"),
+                    host.agent().orElseThrow().time().now(),
+                    1,
+                    1,
+                    false);
         }
     }
 
@@ -113,8 +92,8 @@ class BackupSimulationTest {
 
         private Cluster(Scheduler scheduler) {
             this.scheduler = scheduler;
-            this.etcd = new SimulatedEtcd(scheduler, HOSTS);
-            HOSTS.forEach(name -> hosts.add(new Host(this, name)));
+            this.etcd = new SimulatedEtcd(scheduler);
+            SimulatedHost.createCluster(scheduler, etcd, HOSTS).forEach(host -> hosts.add(new Host(this, host)));
             scheduler.addInvariant(
                     "one backup at a time",
                     () -> hosts.stream().filter(host -> host.backingUp).count() <= 1);
@@ -177,7 +156,10 @@ class BackupSimulationTest {
     @Test
     void backup_wallClockJumps_keepsSchedule() {
         assertOneBackupPerInterval(cluster -> cluster.randomHost()
-                .process
+                .host
+                .agent()
+                .orElseThrow()
+                .time()
                 .stepClock(Duration.ofHours(cluster.scheduler.random().nextInt(20_000) - 10_000)));
     }
 
@@ -233,12 +215,12 @@ class BackupSimulationTest {
             Cluster cluster = new Cluster(scheduler);
             cluster.awaitBackupStarted();
             cluster.awaitBackupCount(1);
-            cluster.etcd.stop("host1");
-            cluster.etcd.stop("host2");
+            cluster.hosts.get(0).host.unit().stopByHand();
+            cluster.hosts.get(1).host.unit().stopByHand();
             scheduler.sleep(INTERVAL.multipliedBy(3), "no quorum");
             assertEquals(1, cluster.completedBackups.size());
 
-            HOSTS.forEach(cluster.etcd::start);
+            cluster.hosts.forEach(host -> host.host.unit().startByHand());
             cluster.awaitBackupCount(2);
         });
     }

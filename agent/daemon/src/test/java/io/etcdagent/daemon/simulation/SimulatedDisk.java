@@ -1,80 +1,126 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.operation.OperationCheckpoint;
-import io.etcdagent.daemon.operation.OperationStore;
-import io.etcdagent.daemon.operation.OperationStoreException;
-import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.Phase;
-import java.io.IOException;
+import io.etcdagent.daemon.simulation.filesystem.Content;
+import io.etcdagent.daemon.simulation.filesystem.Inode;
+import io.etcdagent.daemon.simulation.filesystem.MemoryFileSystem;
+import io.etcdagent.daemon.simulation.filesystem.Volume;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
-import java.util.function.Consumer;
 
-/**
- * An operation store that survives agent crashes. Writes are atomic: after a crash, either the old or the new
- * checkpoint is found.
- */
-final class SimulatedDisk implements OperationStore {
+/** The files of a host: a root volume with the agent's state, and a separate volume for etcd's data. */
+final class SimulatedDisk implements MemoryFileSystem.Listener {
+
+    static final String STATE_DIRECTORY = "/var/lib/etcd-agent";
+    static final String BACKUP_DIRECTORY = STATE_DIRECTORY + "/backups";
+    static final String DATA_VOLUME = "/var/lib/etcd";
+    static final String DATA_DIRECTORY = DATA_VOLUME + "/default";
+    static final String PROGRAM_DIRECTORY = "/usr/bin";
+    static final String ETCD_PROGRAM = PROGRAM_DIRECTORY + "/etcd";
+    static final String SETTINGS_FILE = "/etc/default/etcd";
+
+    /** Long enough for etcd to be started between two renames in its data directory. */
+    private static final Duration MAX_LATENCY = Duration.ofMillis(500);
+
+    /** The files that an agent can change. */
+    enum Area {
+        /** The agent's state directory, with its checkpoint and its snapshots. */
+        STATE,
+        /** etcd's data directory, with the start barrier and the staged data. */
+        DATA
+    }
 
     private final Scheduler scheduler;
-    private Optional<OperationCheckpoint> storedCheckpoint = Optional.empty();
-    private long lastWriteNanos;
-    private Consumer<OperationCheckpoint> beforeWrite = checkpoint -> {};
-    private int remainingFailures;
+    private final MemoryFileSystem fileSystem;
+    private final Volume rootVolume;
+    private final Volume dataVolume;
+
+    private Area faultArea = Area.DATA;
+    private int changesUntilFault;
+    private Runnable fault = () -> {};
 
     SimulatedDisk(Scheduler scheduler) {
         this.scheduler = scheduler;
+        fileSystem = new MemoryFileSystem(scheduler.newProcess("disk")::now, this);
+        rootVolume = fileSystem.rootVolume();
+        dataVolume = fileSystem.mount("/var/lib", "etcd");
+        rootVolume.root().createDirectories(STATE_DIRECTORY);
+        write("/proc/locks", Content.EMPTY);
+        write("/proc/self/mountinfo", Content.of("30 1 0:1 / " + DATA_VOLUME + " rw - ext4 /dev/vdb rw\n"));
+        List.of(ETCD_PROGRAM, PROGRAM_DIRECTORY + "/etcdutl", SETTINGS_FILE)
+                .forEach(file -> write(file, Content.EMPTY));
     }
 
-    /** Sets a listener that is called on the agent's thread before each write. */
-    void beforeWrite(Consumer<OperationCheckpoint> listener) {
-        beforeWrite = listener;
+    /** Returns a path for the agent. Only simulated threads can access it. */
+    Path path(String path) {
+        return fileSystem.getPath(path);
     }
 
-    /** Fails the given number of writes, as a full disk would. */
-    void failNextWrites(int writes) {
-        remainingFailures = writes;
+    Volume volume(Area area) {
+        return area == Area.DATA ? dataVolume : rootVolume;
     }
 
-    /** Returns the stored checkpoint without adding to the trace. */
-    Optional<OperationCheckpoint> storedCheckpoint() {
-        return storedCheckpoint;
+    // The following methods never wait, so that scheduled events and invariants can call them.
+
+    Inode root() {
+        return rootVolume.root();
+    }
+
+    Optional<Inode> find(String path) {
+        return root().find(path);
+    }
+
+    /** Creates or replaces a file durably, even on a full volume. */
+    void write(String path, Content content) {
+        int slash = path.lastIndexOf('/');
+        Inode directory = root().createDirectories(path.substring(0, slash));
+        directory.createFile(path.substring(slash + 1)).write(content).sync();
+        directory.sync();
+    }
+
+    /** Deletes an entry of a directory durably, with everything below it. */
+    void delete(String directory, String name) {
+        find(directory).ifPresent(inode -> {
+            inode.delete(name);
+            inode.sync();
+        });
+    }
+
+    /** Loses a random part of what was not synced. All processes of the host must be dead. */
+    void cutPower() {
+        rootVolume.cutPower(scheduler.random());
+        dataVolume.cutPower(scheduler.random());
     }
 
     /**
-     * Returns whether the stored checkpoint is in the stop phase, from which a restarted agent concludes that etcd may
-     * have been stopped.
+     * Runs an action on the agent's thread, just before one of its next changes to a file. Replaces a pending action.
+     *
+     * @param changes 1 for the next change, or 0 to cancel
      */
-    boolean isInStopPhase() {
-        return storedCheckpoint
-                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOP)
-                .isPresent();
+    void runBeforeChange(Area area, int changes, Runnable action) {
+        faultArea = area;
+        changesUntilFault = changes;
+        fault = action;
     }
 
-    long lastWriteNanos() {
-        return lastWriteNanos;
-    }
-
-    void wipe() {
-        storedCheckpoint = Optional.empty();
-    }
-
+    /** Unwinds the threads of a crashed process, so that their {@code finally} blocks cannot clean up. */
     @Override
-    public Optional<OperationCheckpoint> read() {
-        scheduler.record("read checkpoint");
-        return storedCheckpoint;
+    public void beforeAccess() {
+        scheduler.currentTask();
     }
 
+    /** Changes to the state directory do not yield, because the agent makes some of them while holding a monitor. */
     @Override
-    public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
-        beforeWrite.accept(checkpoint);
-        scheduler.yieldToOthers("write checkpoint:", checkpoint);
-        if (remainingFailures > 0) {
-            remainingFailures--;
-            IOException cause = new IOException("No space left on device");
-            throw new OperationStoreException("Cannot write the checkpoint: " + cause.getMessage(), cause);
+    public void beforeChange(String operation, Path path) {
+        scheduler.currentTask();
+        Area area = path.toString().startsWith(DATA_DIRECTORY) ? Area.DATA : Area.STATE;
+        if (area == Area.DATA) {
+            scheduler.sleep(scheduler.randomLogDuration(MAX_LATENCY), operation, path);
         }
-        storedCheckpoint = Optional.of(checkpoint);
-        lastWriteNanos = scheduler.nanos();
-        scheduler.yieldToOthers("fsync checkpoint");
+        if (area == faultArea && changesUntilFault > 0 && --changesUntilFault == 0) {
+            scheduler.record("fault before", operation, path);
+            fault.run();
+        }
     }
 }

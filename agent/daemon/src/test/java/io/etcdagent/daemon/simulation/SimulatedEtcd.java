@@ -7,7 +7,6 @@ import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.PortState;
 import java.net.URI;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -16,7 +15,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -41,7 +39,7 @@ final class SimulatedEtcd {
     private final SimulatedTime clock;
     private final Map<String, EtcdNode> nodes = new LinkedHashMap<>();
     private final Map<String, Read> reads = new HashMap<>();
-    private Function<EtcdData, byte[]> snapshotEncoder = data -> data.toString().getBytes(StandardCharsets.UTF_8);
+    private final SnapshotRegistry snapshots = new SnapshotRegistry();
 
     /** Creates a network without any process. */
     SimulatedEtcd(Scheduler scheduler) {
@@ -125,9 +123,8 @@ final class SimulatedEtcd {
         };
     }
 
-    /** Sets how a snapshot represents the data. The member appends the checksum. */
-    void setSnapshotEncoder(Function<EtcdData, byte[]> encoder) {
-        snapshotEncoder = encoder;
+    SnapshotRegistry snapshots() {
+        return snapshots;
     }
 
     // Inspection
@@ -258,7 +255,7 @@ final class SimulatedEtcd {
     }
 
     byte[] encodeSnapshot(EtcdData data) {
-        return snapshotEncoder.apply(data);
+        return snapshots.encode(data);
     }
 
     void recordRead(String clientHost, String memberHost, long revision) {

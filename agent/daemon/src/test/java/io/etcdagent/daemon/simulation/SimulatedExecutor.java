@@ -40,10 +40,10 @@ final class SimulatedExecutor extends AbstractExecutorService {
         this.random = random;
     }
 
-    /** Unsupported, because the caller could not wait for the task through its {@code Time}. */
+    /** Runs the task at once, because the caller could not wait for another thread through its {@code Time}. */
     @Override
     public void execute(Runnable task) {
-        throw new UnsupportedOperationException("simulated threads must wait through Time: use invokeAll or a Signal");
+        task.run();
     }
 
     @Override

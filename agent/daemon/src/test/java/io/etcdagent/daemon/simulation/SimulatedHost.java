@@ -1,8 +1,17 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.cluster.MemberCache;
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.simulation.EtcdFiles.EtcdFile;
+import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
+import io.etcdagent.daemon.simulation.filesystem.Volume;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
@@ -10,8 +19,15 @@ import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import java.net.URI;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 
 /** A host with its etcd unit, its disk and its agent. The host survives restarts of the agent. */
 final class SimulatedHost {
@@ -19,45 +35,99 @@ final class SimulatedHost {
     /** The {@code WatchdogSec=} setting of etcd-agent.service. */
     private static final Duration WATCHDOG_TIMEOUT = Duration.ofSeconds(60);
 
+    /** The {@code RestartSec=} setting of etcd-agent.service. */
+    private static final Duration RESTART_DELAY = Duration.ofSeconds(1);
+
+    /** A request to the agent's API. */
+    interface ApiCall<T> {
+        T execute(AgentApi api) throws ApiException, RequestRefusedException;
+    }
+
+    /** The disks of a host at one moment, like a snapshot of a virtual machine. */
+    record DiskImage(Volume.Image state, Volume.Image data) {}
+
+    /**
+     * etcd's data in a file on this host.
+     *
+     * @param path a WAL segment, a snapshot or a backup
+     */
+    record DataCopy(String path, EtcdData data) {}
+
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;
     private final String name;
+    private final SimulatedDisk disk;
+    private final SimulatedOperationStore checkpoints;
     private final SimulatedUnit unit;
     private final SimulatedRebootHook rebootHook;
-    private final SimulatedDisk disk;
-    private final MemberCache memberCache;
+    private final SimulatedPrograms programs;
+    private final SimulatedSockets sockets;
 
-    /** The endpoint that the agent is configured with. */
-    private URI endpoint;
+    /** The endpoint that the agent is configured with, or empty if it uses the one in etcd's settings. */
+    private Optional<URI> explicitEndpoint = Optional.empty();
 
     private SimulatedTime process;
     private Optional<SimulatedAgent> agent = Optional.empty();
+    private Consumer<SimulatedAgent> agentListener = newAgent -> {};
+    private boolean poweredOn = true;
+
+    /** Incremented whenever the power fails, so that a reboot does not power on a host that was turned off meanwhile. */
+    private int powerCutCount;
 
     private int pendingRequests;
 
-    private boolean losesDiskOnReboot;
+    private boolean losesCheckpointOnReboot;
 
     /** Whether a stop of this member has ever been requested. */
     private boolean stopRequested;
 
     /**
-     * Whether a blocking preflight finding was ever injected. If so, the member may stay down until an operator
-     * fixes the cause.
+     * Whether a blocking preflight finding was ever injected. If so, the member may stay down until an operator fixes
+     * the cause.
      */
     private boolean hadHarmfulStart;
 
-    SimulatedHost(Scheduler scheduler, SimulatedEtcd etcd, String name) {
+    /** The etcd version that {@link #repairSettings} installs. */
+    private final EtcdVersion initialVersion;
+
+    private SimulatedHost(Scheduler scheduler, SimulatedEtcd etcd, NodeSettings settings) {
         this.scheduler = scheduler;
         this.etcd = etcd;
-        this.name = name;
-        this.unit = new SimulatedUnit(scheduler, etcd, name);
-        this.rebootHook = new SimulatedRebootHook(scheduler, unit::isStopped, this::reboot);
-        this.disk = new SimulatedDisk(scheduler);
-        this.memberCache = SimulatedAgent.memberCache(scheduler);
-        this.endpoint = etcd.endpoint(name);
-        this.process = scheduler.newProcess(name);
-        startAgent(process, Duration.ZERO);
+        name = settings.peerUrl().getHost();
+        initialVersion = settings.version();
+        disk = new SimulatedDisk(scheduler);
+        checkpoints = new SimulatedOperationStore(scheduler, disk);
+        unit = new SimulatedUnit(scheduler, etcd.node(name), disk, settings, this::checkStart);
+        rebootHook = new SimulatedRebootHook(scheduler, unit::isStopped, this::reboot);
+        programs = new SimulatedPrograms(scheduler, etcd, name, disk, unit::settings);
+        sockets = new SimulatedSockets(scheduler, etcd, name);
+        process = scheduler.newProcess(name);
     }
+
+    /** Creates the hosts of a running cluster with default settings, and starts their agents. */
+    static List<SimulatedHost> createCluster(Scheduler scheduler, SimulatedEtcd etcd, List<String> names) {
+        return createCluster(scheduler, etcd, names, UnaryOperator.identity());
+    }
+
+    /** Creates the hosts of a running cluster, and starts their agents. */
+    static List<SimulatedHost> createCluster(
+            Scheduler scheduler, SimulatedEtcd etcd, List<String> names, UnaryOperator<NodeSettings> customizer) {
+        List<SimulatedHost> hosts = names.stream()
+                .map(name -> new SimulatedHost(scheduler, etcd, customizer.apply(NodeSettings.of(name, names))))
+                .toList();
+        etcd.bootstrap(names);
+        hosts.forEach(host -> host.startAgent(Duration.ZERO));
+        return hosts;
+    }
+
+    /** Creates a host on which etcd is installed but has never run, and starts its agent. */
+    static SimulatedHost createSpare(Scheduler scheduler, SimulatedEtcd etcd, NodeSettings settings) {
+        SimulatedHost host = new SimulatedHost(scheduler, etcd, settings);
+        host.startAgent(Duration.ZERO);
+        return host;
+    }
+
+    // Components
 
     String name() {
         return name;
@@ -71,9 +141,36 @@ final class SimulatedHost {
         return disk;
     }
 
+    SimulatedOperationStore checkpoints() {
+        return checkpoints;
+    }
+
+    Hooks hooks() {
+        return rebootHook;
+    }
+
+    SimulatedPrograms programs() {
+        return programs;
+    }
+
+    SimulatedSockets sockets() {
+        return sockets;
+    }
+
     /** Returns the agent, or empty while it is not running. */
     Optional<SimulatedAgent> agent() {
         return agent;
+    }
+
+    /** Returns the client URL with which the agent is configured. */
+    URI agentEndpoint() {
+        return explicitEndpoint.orElseGet(() -> etcd.endpoint(name));
+    }
+
+    // Inspection
+
+    boolean isPoweredOn() {
+        return poweredOn;
     }
 
     boolean isAgentResponsive() {
@@ -92,64 +189,248 @@ final class SimulatedHost {
         return hadHarmfulStart;
     }
 
-    /** Configures the agent with the endpoint of another host. This takes effect when the agent restarts. */
-    void useEndpointOf(SimulatedHost other) {
-        endpoint = other.endpoint;
+    /** Returns the data of the running etcd, or else the data on which it would start. */
+    Optional<EtcdData> data() {
+        return etcd.node(name).data();
     }
 
-    void loseCheckpointOnReboot() {
-        losesDiskOnReboot = true;
+    /** Returns all data on the disks, including backups and data that is staged or was moved aside. */
+    List<DataCopy> allCopies() {
+        List<DataCopy> copies = new ArrayList<>();
+        disk.root().forEachFile("", (path, file) -> {
+            if (file.content() instanceof EtcdFile etcdFile) {
+                if (etcdFile.kind() == EtcdFiles.Kind.WAL_ENTRIES) {
+                    copies.add(new DataCopy(path, etcdFile.data()));
+                }
+            } else if (path.endsWith(".db")) {
+                etcd.snapshots().decode(file.content()).ifPresent(data -> copies.add(new DataCopy(path, data)));
+            }
+        });
+        return copies;
     }
 
-    /** Adds force-new-cluster to the settings of the next start. */
-    void setForceNewCluster() {
-        hadHarmfulStart = true;
-        unit.setPreflight(PreflightFinding.Kind.FORCE_NEW_CLUSTER);
+    // The agent's process
+
+    /** Sets an action that is applied to the running agent and to each later one, after it has started. */
+    void onAgentStarted(Consumer<SimulatedAgent> listener) {
+        agentListener = listener;
+        agent.ifPresent(listener);
     }
 
-    /** Reverts all harmful settings. */
-    void repairSettings() {
-        unit.setPreflight();
-    }
-
-    private void startAgent(SimulatedTime agentProcess, Duration delay) {
+    private void startAgent(Duration delay) {
+        SimulatedTime agentProcess = process;
         agentProcess.start("main", () -> {
             scheduler.sleep(delay, "start delay");
-            SimulatedAgent newAgent = new SimulatedAgent(
-                    agentProcess, name, endpoint, etcd, unit, rebootHook, rebootHook::bootId, disk, memberCache);
+            SimulatedAgent newAgent = new SimulatedAgent(this, etcd.connections(name, agentProcess), agentProcess);
             newAgent.start();
             agent = Optional.of(newAgent);
+            agentListener.accept(newAgent);
         });
     }
 
-    void crash(Duration restartDelay) {
-        SimulatedTime oldProcess = process;
+    /** Does not yield, so that concurrent faults cannot leave two agents on a host. */
+    private void killAgent() {
         agent = Optional.empty();
         pendingRequests = 0;
-        // Replace the process before yielding, so that concurrent crashes cannot leave two agents on a host.
-        SimulatedTime newProcess = scheduler.newProcess(name);
-        process = newProcess;
-        oldProcess.crash();
-        startAgent(newProcess, restartDelay);
+        process.kill();
+        process = scheduler.newProcess(name);
+        programs.killAll();
     }
 
-    void reboot() {
-        Duration downtime = Duration.ofSeconds(5).plus(scheduler.randomLogDuration(Duration.ofMinutes(4)));
-        rebootHook.nextBoot();
-        if (losesDiskOnReboot) {
-            disk.wipe();
+    /** Kills the agent. systemd restarts it after the delay. */
+    void crash(Duration restartDelay) {
+        if (poweredOn) {
+            killAgent();
+            startAgent(restartDelay);
+            scheduler.yieldToOthers("yield");
         }
-        unit.reboot(downtime);
-        crash(downtime.plus(scheduler.randomLogDuration(Duration.ofSeconds(20))));
+    }
+
+    /**
+     * Kills the agent, or cuts the power and reboots, just before the agent changes a file.
+     *
+     * @param changes 1 for its next change in the area, or 0 to cancel a pending fault
+     */
+    void crashBeforeFileChange(Area area, int changes, boolean powerCut) {
+        disk.runBeforeChange(
+                area,
+                changes,
+                powerCut ? this::reboot : () -> crash(scheduler.randomLogDuration(Duration.ofMinutes(1))));
+    }
+
+    /** Stops the agent gracefully, and waits until it has exited. systemd then starts it again. */
+    void restartAgent() {
+        SimulatedTime oldProcess = process;
+        SimulatedAgent oldAgent = agent.orElse(null);
+        if (oldAgent == null) {
+            crash(RESTART_DELAY);
+            return;
+        }
+        oldProcess.start("shutdown", () -> {
+            oldAgent.close();
+            crash(RESTART_DELAY);
+        });
+        scheduler.waitUntil(oldProcess::hasCrashed, Scheduler.FOREVER, "await agent shutdown");
+    }
+
+    /** Does what {@code etcd-agent --check-start} does, and returns whether etcd may be started. */
+    private boolean checkStart() {
+        SimulatedTime time = scheduler.newProcess(name);
+        SimulatedPlatform platform = new SimulatedPlatform(this, time);
+        AgentConfig config = platform.loadConfig().config().orElseThrow();
+        PreflightReport report =
+                platform.createPreflight(config).check(MemberCache.loadView(config.stateDirectory(), time));
+        return checkpoints.withoutExpectedFindings(report).findings().stream()
+                .noneMatch(finding -> finding.severity() == PreflightFinding.Severity.HARMFUL);
+    }
+
+    // Power
+
+    /** Cuts the power. The host drops all packets until {@link #powerOn} is called. */
+    void powerOff() {
+        cutPower();
+        scheduler.yieldToOthers("yield");
+    }
+
+    private void cutPower() {
+        powerCutCount++;
+        if (poweredOn) {
+            scheduler.record(name + " is powered off");
+            poweredOn = false;
+            rebootHook.nextBoot();
+            killAgent();
+            unit.powerOff();
+            etcd.setPoweredOff(name, true);
+            disk.cutPower();
+            if (losesCheckpointOnReboot) {
+                checkpoints.wipe();
+            }
+        }
+    }
+
+    /** Boots the host, which starts the agent and, if its unit is enabled, etcd. */
+    void powerOn() {
+        if (!poweredOn) {
+            scheduler.record(name + " is powered on");
+            poweredOn = true;
+            etcd.setPoweredOff(name, false);
+            unit.powerOn();
+            startAgent(scheduler.randomLogDuration(Duration.ofSeconds(20)));
+        }
+    }
+
+    /** Cuts the power of a running host, and restores it after a random time. */
+    void reboot() {
+        rebootAfter(() -> {});
+    }
+
+    private void rebootAfter(Runnable whileOff) {
+        boolean wasOn = poweredOn;
+        if (wasOn) {
+            cutPower();
+        }
+        whileOff.run();
+        if (wasOn) {
+            int expectedCount = powerCutCount;
+            Duration downtime = Duration.ofSeconds(5).plus(scheduler.randomLogDuration(Duration.ofMinutes(4)));
+            scheduler.newProcess(name).start("boot", () -> {
+                scheduler.sleep(downtime, "downtime");
+                if (powerCutCount == expectedCount) {
+                    powerOn();
+                }
+            });
+            scheduler.yieldToOthers("yield");
+        }
+    }
+
+    // Disks
+
+    void loseCheckpointOnReboot() {
+        losesCheckpointOnReboot = true;
+    }
+
+    /** Deletes etcd's data directory. A running etcd continues with its open files. */
+    void wipeData() {
+        scheduler.record("the data directory of " + name + " is deleted");
+        disk.delete(SimulatedDisk.DATA_VOLUME, "default");
+    }
+
+    /** Reinstalls the host with the same settings, which loses etcd's data, the agent's state and all backups. */
+    void wipeDisk() {
+        rebootAfter(() -> {
+            wipeData();
+            disk.delete("/var/lib", "etcd-agent");
+            disk.root().createDirectories(SimulatedDisk.STATE_DIRECTORY);
+            disk.volume(Area.STATE).commitAll();
+        });
+    }
+
+    DiskImage saveDiskImage() {
+        return new DiskImage(
+                disk.volume(Area.STATE).saveImage(), disk.volume(Area.DATA).saveImage());
+    }
+
+    /** Rolls back etcd's data and the agent's state. A running host is rebooted. */
+    void restoreDiskImage(DiskImage image) {
+        rebootAfter(() -> {
+            scheduler.record("the disks of " + name + " are rolled back");
+            disk.volume(Area.STATE).restore(image.state());
+            disk.volume(Area.DATA).restore(image.data());
+        });
+    }
+
+    /** Rolls back only etcd's data. A running host is rebooted. */
+    void restoreDataImage(DiskImage image) {
+        rebootAfter(() -> {
+            scheduler.record("the data volume of " + name + " is rolled back");
+            disk.volume(Area.DATA).restore(image.data());
+        });
+    }
+
+    void fillDisk(Area area) {
+        scheduler.record("the " + area + " volume of " + name + " is full");
+        disk.volume(area).setFull(true);
+    }
+
+    void freeDisk() {
+        Stream.of(Area.values()).forEach(area -> disk.volume(area).setFull(false));
+    }
+
+    /** Copies a file from another host to the same path on this one. */
+    void copyFrom(SimulatedHost source, String path) {
+        disk.write(path, source.disk.find(path).orElseThrow().content());
+    }
+
+    // Settings
+
+    /** Configures the agent with the endpoint of another host. This takes effect when the agent restarts. */
+    void useEndpointOf(SimulatedHost other) {
+        explicitEndpoint = Optional.of(other.agentEndpoint());
+    }
+
+    /** Changes the settings of etcd's next start. */
+    void changeSettings(UnaryOperator<NodeSettings> change) {
+        unit.setSettings(change.apply(unit.settings()));
+        scheduler.record("the next start on " + name + " has", unit.settings());
+    }
+
+    void setForceNewCluster() {
+        hadHarmfulStart = true;
+        changeSettings(settings -> settings.withForceNewCluster(true));
+    }
+
+    void installVersion(EtcdVersion version) {
+        hadHarmfulStart = true;
+        changeSettings(settings -> settings.withVersion(version));
+    }
+
+    /** Reverts {@link #setForceNewCluster} and {@link #installVersion}. */
+    void repairSettings() {
+        changeSettings(settings -> settings.withForceNewCluster(false).withVersion(initialVersion));
     }
 
     boolean isInFirstBoot() {
         return rebootHook.bootId().equals("boot 1");
-    }
-
-    void restartAgent() {
-        agent.ifPresent(SimulatedAgent::close);
-        crash(Duration.ofSeconds(1));
     }
 
     /** Freezes the agent. systemd kills it if the freeze exceeds the watchdog timeout. */
@@ -168,7 +449,8 @@ final class SimulatedHost {
 
     boolean isStoppedForMaintenance() {
         return stopRequested
-                && disk.storedCheckpoint()
+                && checkpoints
+                        .storedCheckpoint()
                         .filter(checkpoint -> checkpoint.kind() != OperationKind.RESTART)
                         .isPresent();
     }
@@ -183,6 +465,38 @@ final class SimulatedHost {
     }
 
     // Operator requests. As in the real agent, each runs on its own thread.
+
+    /**
+     * Calls the agent's API on a thread of the agent, and waits for the response.
+     *
+     * @return empty if the agent is not running, or dies before it responds
+     */
+    <T> Optional<T> call(ApiCall<T> call) throws ApiException, RequestRefusedException {
+        SimulatedAgent target = agent.orElse(null);
+        if (target == null) {
+            return Optional.empty();
+        }
+        CompletableFuture<T> response = new CompletableFuture<>();
+        target.time().start("request", () -> {
+            try {
+                response.complete(call.execute(target.api()));
+            } catch (ApiException | RequestRefusedException e) {
+                response.completeExceptionally(e);
+            }
+            if (target.isRestartRequested()) {
+                restartAgent();
+            }
+        });
+        scheduler.waitUntil(() -> response.isDone() || target.time().hasCrashed(), Scheduler.FOREVER, "call", name);
+        try {
+            return response.isDone() ? Optional.of(response.join()) : Optional.empty();
+        } catch (CompletionException e) {
+            if (e.getCause() instanceof ApiException problem) {
+                throw problem;
+            }
+            throw (RequestRefusedException) Objects.requireNonNull(e.getCause());
+        }
+    }
 
     interface Request {
         void execute(SimulatedAgent agent) throws RequestRefusedException;

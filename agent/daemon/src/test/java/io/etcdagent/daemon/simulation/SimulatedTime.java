@@ -34,9 +34,14 @@ final class SimulatedTime implements Time {
 
     /** Terminates all threads. Their {@code finally} blocks run, but can no longer affect the simulation. */
     void crash() {
+        kill();
+        scheduler.yieldToOthers("yield");
+    }
+
+    /** Like {@link #crash}, but does not yield, so that it can be part of a larger fault. */
+    void kill() {
         crashed = true;
         scheduler.record(name + " crashed");
-        scheduler.yieldToOthers("yield");
     }
 
     /** Suspends all threads, as heavy swapping or a VM pause would. */
@@ -90,7 +95,7 @@ final class SimulatedTime implements Time {
         };
     }
 
-    /** Returns an executor that supports only {@code invokeAll}. */
+    /** Returns an executor that runs its tasks on the calling thread. */
     ExecutorService executor() {
         return new SimulatedExecutor(this, scheduler.random());
     }

@@ -1,28 +1,55 @@
 package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.simulation.EtcdNode.Phase;
-import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.daemon.simulation.filesystem.Content;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 
 /**
  * A simulated systemd unit for etcd. As with systemd, queued jobs and the rescue timer keep running after the agent has
  * died.
  */
-final class SimulatedUnit extends FakeUnit {
+final class SimulatedUnit implements EtcdUnit {
 
-    private static final Duration RESCUE_DELAY = Duration.ofMinutes(5);
+    /** The {@code RestartSec=} setting. */
+    private static final Duration RESTART_DELAY = Duration.ofSeconds(10);
+
+    /** Above the kernel's limit for PIDs, so that the agent never finds a real process. */
+    private static final long FIRST_PID = 5_000_000;
+
+    /** The {@code Restart=} setting. */
+    enum RestartPolicy {
+        NO,
+        ON_FAILURE,
+        ALWAYS
+    }
 
     private final Scheduler scheduler;
-    private final SimulatedEtcd etcd;
     private final EtcdNode node;
-    private final SimulatedRescueTimer timer = new SimulatedRescueTimer();
+    private final SimulatedDisk disk;
+    private final SimulatedDataDirectory dataDirectory;
+    private final SimulatedJournal journal;
+    private final SimulatedRescueTimer timer;
+    private final Time clock;
     private Runnable beforeStop = () -> {};
-    private Runnable beforeTimerCheck = () -> {};
+    private Runnable onAgentStart = () -> {};
+
+    private NodeSettings settings;
+    private RestartPolicy restartPolicy = RestartPolicy.ALWAYS;
+    private boolean enabled = true;
+    private boolean poweredOff;
 
     /** Whether an agent is inside {@link #stop}, so that the stop can take effect at any moment. */
     private boolean aboutToStop;
@@ -34,7 +61,11 @@ final class SimulatedUnit extends FakeUnit {
     private boolean shouldRun = true;
 
     private boolean autoRestartPending;
-    private boolean booting;
+    private int restartCount;
+    private Instant stateChangedAt;
+
+    /** The unit's {@code Result}. */
+    private String result = "success";
 
     /** The {@link EtcdNode#epoch} after the last completed stop. */
     private int stoppedEpoch = -1;
@@ -42,7 +73,7 @@ final class SimulatedUnit extends FakeUnit {
     /** Whether a start was requested since the last stop, successfully or not. */
     private boolean startRequested;
 
-    /** Whether an agent has started etcd despite a blocking preflight finding. */
+    /** Whether an agent or its rescue timer has started etcd with force-new-cluster. */
     private boolean startedHarmfully;
 
     private int remainingFailures;
@@ -56,11 +87,64 @@ final class SimulatedUnit extends FakeUnit {
     /** Identifies the current stop job, so that the event of a canceled one is ignored. */
     private int stopCount;
 
-    SimulatedUnit(Scheduler scheduler, SimulatedEtcd etcd, String host) {
+    /**
+     * Creates an enabled unit without starting it.
+     *
+     * @param rescueCondition the {@code ExecCondition=} of etcd-agent-rescue.service
+     */
+    SimulatedUnit(
+            Scheduler scheduler,
+            EtcdNode node,
+            SimulatedDisk disk,
+            NodeSettings settings,
+            BooleanSupplier rescueCondition) {
         this.scheduler = scheduler;
-        this.etcd = etcd;
-        this.node = etcd.node(host);
+        this.node = node;
+        this.disk = disk;
+        this.settings = settings;
+        dataDirectory = new SimulatedDataDirectory(disk, SimulatedDisk.DATA_DIRECTORY);
+        journal = new SimulatedJournal(node);
+        timer = new SimulatedRescueTimer(scheduler, this::systemctl, () -> rescue(rescueCondition));
+        clock = scheduler.newProcess("systemd");
+        stateChangedAt = clock.now();
+        node.configure(settings, dataDirectory);
+        node.onExit(this::handleExit);
     }
+
+    // Settings
+
+    /** Returns the settings and the version of the next start. */
+    NodeSettings settings() {
+        return settings;
+    }
+
+    /** Returns the settings of the running process, if there is one. */
+    Optional<NodeSettings> runningSettings() {
+        return node.phase() == Phase.DOWN ? Optional.empty() : Optional.of(node.settings());
+    }
+
+    /** Edits the environment file and installs the version, for the next start. */
+    void setSettings(NodeSettings newSettings) {
+        if (!newSettings.version().equals(settings.version())) {
+            disk.write(SimulatedDisk.ETCD_PROGRAM, Content.EMPTY);
+        }
+        if (!newSettings.withVersion(settings.version()).equals(settings)) {
+            disk.write(SimulatedDisk.SETTINGS_FILE, Content.EMPTY);
+        }
+        settings = newSettings;
+        node.configure(settings, dataDirectory);
+    }
+
+    void setRestartPolicy(RestartPolicy policy) {
+        restartPolicy = policy;
+    }
+
+    /** Sets whether etcd starts at boot. */
+    void setEnabled(boolean newEnabled) {
+        enabled = newEnabled;
+    }
+
+    // Listeners
 
     /** Sets an action that runs on the agent's thread before each stop request reaches systemd. */
     void beforeStop(Runnable action) {
@@ -69,39 +153,79 @@ final class SimulatedUnit extends FakeUnit {
 
     /** Sets an action that runs when the agent verifies the rescue timer, between its recheck and the stop. */
     void beforeTimerCheck(Runnable action) {
-        beforeTimerCheck = action;
+        timer.beforeCheck(action);
     }
+
+    /** Sets an action that runs just before the agent or its rescue timer starts a new etcd process. */
+    void onAgentStart(Runnable action) {
+        onAgentStart = action;
+    }
+
+    // Faults
 
     /** Kills etcd. systemd restarts it after the delay, unless the unit has been stopped by then. */
     void kill(Duration restartDelay) {
-        if (node.phase() == Phase.DOWN) {
-            return;
-        }
-        etcd.kill(node.host());
-        autoRestartPending = shouldRun;
-        scheduler.schedule(restartDelay, () -> {
-            if (autoRestartPending) {
-                startWhenStopped();
-            }
-        });
-    }
-
-    /** Reboots the host. The unit is enabled, so etcd starts at boot. */
-    void reboot(Duration downtime) {
         if (node.phase() != Phase.DOWN) {
-            etcd.kill(node.host());
+            node.kill();
+            recordResult("signal");
+            scheduleRestart(restartDelay, true);
         }
-        timer.armed = false;
-        autoRestartPending = false;
-        booting = true;
-        scheduler.schedule(downtime, () -> {
-            booting = false;
-            startWhenStopped();
-        });
     }
 
+    /** Runs {@code systemctl start --no-block}. */
+    void startByHand() {
+        scheduler.record("systemctl start on " + node.host());
+        startRequested = true;
+        startWhenStopped();
+    }
+
+    /** Runs {@code systemctl stop --no-block}. */
+    void stopByHand() {
+        scheduler.record("systemctl stop on " + node.host());
+        queueStop();
+    }
+
+    /** Kills etcd and discards all jobs and timers. */
+    void powerOff() {
+        if (node.phase() != Phase.DOWN) {
+            node.kill();
+        }
+        poweredOff = true;
+        timer.clear();
+        autoRestartPending = false;
+        stopping = false;
+        restartCount = 0;
+        recordResult("success");
+    }
+
+    /** Starts etcd if the unit is enabled. */
+    void powerOn() {
+        poweredOff = false;
+        if (enabled) {
+            startWhenStopped();
+        }
+    }
+
+    /** Fails the given number of systemctl calls. */
+    void failNextCalls(int calls) {
+        remainingFailures = calls;
+    }
+
+    /** Denies all further start requests of the agent. The rescue timer can still start etcd. */
+    void denyStarts() {
+        denyStarts = true;
+    }
+
+    /** Keeps all further stop jobs queued for the given time. */
+    void delayStops(Duration delay) {
+        stopDelay = delay;
+    }
+
+    // Inspection
+
+    /** Returns whether the host is off and will start etcd when it boots. */
     boolean isBooting() {
-        return booting;
+        return poweredOff && enabled;
     }
 
     /** Returns whether etcd was stopped, or is about to be, and has not become ready since. */
@@ -126,8 +250,9 @@ final class SimulatedUnit extends FakeUnit {
         return isStopped() && !startRequested;
     }
 
-    boolean isStartHarmful() {
-        return !preflight().startBlockers().isEmpty();
+    /** Returns whether the agent's start barrier is in the data directory. */
+    boolean isStartBlocked() {
+        return dataDirectory.isBlocked();
     }
 
     boolean wasStartedHarmfully() {
@@ -135,23 +260,10 @@ final class SimulatedUnit extends FakeUnit {
     }
 
     boolean isRescueTimerArmed() {
-        return timer.armed;
+        return timer.isArmed();
     }
 
-    /** Fails the given number of systemctl calls. */
-    void failNextCalls(int calls) {
-        remainingFailures = calls;
-    }
-
-    /** Denies all further start requests of the agent. The rescue timer can still start etcd. */
-    void denyStarts() {
-        denyStarts = true;
-    }
-
-    /** Keeps all further stop jobs queued for the given time. */
-    void delayStops(Duration delay) {
-        stopDelay = delay;
-    }
+    // systemd
 
     private void systemctl(String command) throws UnitException {
         scheduler.sleep(scheduler.randomDuration(Duration.ofMillis(2), Duration.ofMillis(50)), "systemctl", command);
@@ -161,20 +273,110 @@ final class SimulatedUnit extends FakeUnit {
         }
     }
 
+    private void recordResult(String newResult) {
+        result = newResult;
+        stateChangedAt = clock.now();
+    }
+
+    private void handleExit(EtcdExit exit) {
+        if (!poweredOff) {
+            recordResult(exit.status() == 0 ? "success" : "exit-code");
+            scheduleRestart(RESTART_DELAY, exit.status() != 0);
+        }
+    }
+
+    private void scheduleRestart(Duration delay, boolean failed) {
+        autoRestartPending = shouldRun
+                && (restartPolicy == RestartPolicy.ALWAYS || (restartPolicy == RestartPolicy.ON_FAILURE && failed));
+        int epoch = node.epoch();
+        scheduler.schedule(delay, () -> {
+            if (autoRestartPending && node.epoch() == epoch) {
+                autoRestartPending = false;
+                launch(restartCount + 1);
+            }
+        });
+    }
+
+    private void launch(int newRestartCount) {
+        if (node.phase() == Phase.DOWN && !poweredOff && !stopping) {
+            restartCount = newRestartCount;
+            recordResult("success");
+            journal.beforeStart(restartCount);
+            dataDirectory.closeFiles();
+            node.start();
+        }
+    }
+
+    /** A start during a running stop job takes effect after that job has completed. */
+    private void startWhenStopped() {
+        shouldRun = true;
+        autoRestartPending = false;
+        if (scheduler.nanos() < stopStartsAtNanos) {
+            stopping = false;
+        }
+        launch(0);
+    }
+
+    private void startForAgent() {
+        if (node.phase() == Phase.DOWN) {
+            startedHarmfully |= settings.forceNewCluster();
+            onAgentStart.run();
+        }
+        startWhenStopped();
+    }
+
+    private void rescue(BooleanSupplier condition) {
+        if (condition.getAsBoolean()) {
+            scheduler.record("the rescue timer starts etcd on " + node.host());
+            startForAgent();
+        }
+    }
+
+    private void queueStop() {
+        shouldRun = false;
+        autoRestartPending = false;
+        startRequested = false;
+        if (!stopping && !poweredOff) {
+            stopping = true;
+            stopStartsAtNanos = scheduler.deadlineAfter(stopDelay);
+            int stopId = ++stopCount;
+            scheduler.schedule(stopDelay.plus(scheduler.randomLogDuration(Duration.ofSeconds(2))), () -> {
+                if (stopping && stopId == stopCount) {
+                    completeStop();
+                }
+            });
+        }
+    }
+
+    private void completeStop() {
+        if (node.phase() != Phase.DOWN) {
+            node.stop();
+            recordResult("success");
+        }
+        stopping = false;
+        stoppedEpoch = node.epoch();
+        if (shouldRun) {
+            launch(0);
+        }
+    }
+
+    // EtcdUnit implementation
+
+    @Override
+    public String name() {
+        return "etcd.service";
+    }
+
+    @Override
+    public ManualCommands manualCommands() {
+        return ManualCommands.systemd(name());
+    }
+
     @Override
     public UnitState state() throws UnitException {
         systemctl("show");
-        ActiveState activeState = switch (node.phase()) {
-            case DOWN -> {
-                if (autoRestartPending) {
-                    yield ActiveState.ACTIVATING;
-                }
-                yield node.exitStatus() == 0 ? ActiveState.INACTIVE : ActiveState.FAILED;
-            }
-            case BOOTING, JOINING -> ActiveState.ACTIVATING;
-            case READY ->
-                stopping && scheduler.nanos() >= stopStartsAtNanos ? ActiveState.DEACTIVATING : ActiveState.ACTIVE;
-        };
+        boolean down = node.phase() == Phase.DOWN;
+        ActiveState activeState = activeState();
         return new UnitState(
                 activeState,
                 switch (activeState) {
@@ -184,12 +386,25 @@ final class SimulatedUnit extends FakeUnit {
                     case FAILED -> "failed";
                     default -> "dead";
                 },
-                Optional.of("run-" + node.startCount()),
-                Optional.empty(),
-                0,
-                node.exitStatus() == 0 ? "success" : "signal",
-                node.exitStatus(),
-                0);
+                node.startCount() == 0 ? Optional.empty() : Optional.of(journal.invocationId()),
+                Optional.of(stateChangedAt.truncatedTo(ChronoUnit.SECONDS)),
+                down ? 0 : FIRST_PID + node.startCount(),
+                result,
+                result.equals("success") ? 0 : node.exitStatus(),
+                restartCount);
+    }
+
+    private ActiveState activeState() {
+        if (node.phase() == Phase.DOWN) {
+            if (autoRestartPending) {
+                return ActiveState.ACTIVATING;
+            }
+            return result.equals("success") ? ActiveState.INACTIVE : ActiveState.FAILED;
+        }
+        if (stopping && scheduler.nanos() >= stopStartsAtNanos) {
+            return ActiveState.DEACTIVATING;
+        }
+        return node.isReady() ? ActiveState.ACTIVE : ActiveState.ACTIVATING;
     }
 
     @Override
@@ -201,32 +416,9 @@ final class SimulatedUnit extends FakeUnit {
         } finally {
             aboutToStop = false;
         }
-        shouldRun = false;
-        autoRestartPending = false;
-        startRequested = false;
-        if (!stopping) {
-            stopping = true;
-            stopStartsAtNanos = scheduler.deadlineAfter(stopDelay);
-            int stopId = ++stopCount;
-            scheduler.schedule(stopDelay.plus(scheduler.randomLogDuration(Duration.ofSeconds(2))), () -> {
-                if (stopping && stopId == stopCount) {
-                    completeStop();
-                }
-            });
-        }
-        if (!scheduler.waitUntil(() -> !stopping, timeout, "await stop")) {
-            throw new UnitException("etcd is still running after " + timeout.toSeconds() + " s");
-        }
-    }
-
-    private void completeStop() {
-        if (node.phase() != Phase.DOWN) {
-            etcd.stop(node.host());
-        }
-        stopping = false;
-        stoppedEpoch = node.epoch();
-        if (shouldRun) {
-            etcd.start(node.host());
+        queueStop();
+        if (!scheduler.waitUntil(() -> !stopping, timeout, "await stop") || node.phase() != Phase.DOWN) {
+            throw new UnitException("etcd is still running after systemctl stop");
         }
     }
 
@@ -237,66 +429,35 @@ final class SimulatedUnit extends FakeUnit {
         if (denyStarts) {
             throw new UnitException("systemctl start failed: Access denied");
         }
-        startedHarmfully |= node.phase() == Phase.DOWN && isStartHarmful();
-        startWhenStopped();
+        startForAgent();
     }
 
-    /** A start during a running stop job takes effect after that job has completed. */
-    private void startWhenStopped() {
-        shouldRun = true;
-        autoRestartPending = false;
-        if (scheduler.nanos() < stopStartsAtNanos) {
-            stopping = false;
-        }
-        if (!stopping) {
-            etcd.start(node.host());
-        }
+    @Override
+    public List<String> logTail(int maxLines) {
+        return lastLines(journal.tail(), maxLines);
+    }
+
+    @Override
+    public List<String> invocationLog(int maxLines) {
+        return invocationLog(journal.invocationId(), maxLines);
+    }
+
+    @Override
+    public List<String> invocationLog(String invocationId, int maxLines) {
+        return lastLines(journal.invocationLog(invocationId), maxLines);
+    }
+
+    private static List<String> lastLines(List<String> lines, int maxLines) {
+        return lines.subList(Math.max(0, lines.size() - maxLines), lines.size());
+    }
+
+    @Override
+    public List<Path> settingsFiles() {
+        return List.of(disk.path(SimulatedDisk.SETTINGS_FILE), disk.path(SimulatedDisk.ETCD_PROGRAM));
     }
 
     @Override
     public RescueTimer rescueTimer() {
         return timer;
-    }
-
-    private final class SimulatedRescueTimer implements RescueTimer {
-        private boolean armed;
-        private int armCount;
-
-        @Override
-        public void arm() throws UnitException {
-            systemctl("restart etcd-agent-rescue.timer");
-            armed = true;
-            int generation = ++armCount;
-            scheduler.schedule(RESCUE_DELAY, () -> {
-                if (armed && generation == armCount) {
-                    armed = false;
-                    // Models the ExecCondition= of etcd-agent-rescue.service, which runs the preflight.
-                    if (!isStartHarmful()) {
-                        scheduler.record("the rescue timer starts etcd on " + node.host());
-                        startWhenStopped();
-                    }
-                }
-            });
-        }
-
-        @Override
-        public void requireArmed() throws UnitException {
-            beforeTimerCheck.run();
-            systemctl("is-active etcd-agent-rescue.timer");
-            if (!armed) {
-                throw new UnitException("the rescue timer is not armed");
-            }
-        }
-
-        @Override
-        public void disarm() throws UnitException {
-            systemctl("stop etcd-agent-rescue.timer");
-            armed = false;
-        }
-
-        @Override
-        public String description() {
-            return "systemd starts etcd " + RESCUE_DELAY.toMinutes() + " minutes after the timer was last armed";
-        }
     }
 }

@@ -1,33 +1,34 @@
 package io.etcdagent.datadir.testing;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.UnknownFieldSet;
+import com.google.protobuf.CodedOutputStream;
+import java.io.ByteArrayOutputStream;
 
 /** Writes protobuf messages field by field. */
-final class Protobuf {
+public final class Protobuf {
 
     private Protobuf() {}
 
-    static byte[] message(byte[]... fields) {
-        ByteString result = ByteString.EMPTY;
+    public static byte[] message(byte[]... fields) {
+        ByteArrayOutputStream result = new ByteArrayOutputStream();
         for (byte[] field : fields) {
-            result = result.concat(ByteString.copyFrom(field));
+            result.writeBytes(field);
         }
         return result.toByteArray();
     }
 
-    static byte[] number(int field, long value) {
-        return field(field, UnknownFieldSet.Field.newBuilder().addVarint(value));
+    public static byte[] number(int field, long value) {
+        return message(varint(field << 3), varint(value));
     }
 
-    static byte[] bytes(int field, byte[] value) {
-        return field(field, UnknownFieldSet.Field.newBuilder().addLengthDelimited(ByteString.copyFrom(value)));
+    public static byte[] bytes(int field, byte[] value) {
+        return message(varint((field << 3) | 2), varint(value.length), value);
     }
 
-    private static byte[] field(int number, UnknownFieldSet.Field.Builder value) {
-        return UnknownFieldSet.newBuilder()
-                .addField(number, value.build())
-                .build()
-                .toByteArray();
+    private static byte[] varint(long value) {
+        byte[] bytes = new byte[CodedOutputStream.computeUInt64SizeNoTag(value)];
+        for (int i = 0; i < bytes.length; i++) {
+            bytes[i] = (byte) (((value >>> (7 * i)) & 0x7f) | (i < bytes.length - 1 ? 0x80 : 0));
+        }
+        return bytes;
     }
 }

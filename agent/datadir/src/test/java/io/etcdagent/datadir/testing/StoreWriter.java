@@ -95,7 +95,8 @@ public final class StoreWriter {
                 .write();
     }
 
-    private static byte[] revisionKey(long revision, String suffix) {
+    /** Encodes a revision as a key of the key bucket. The suffix is "t" for a tombstone, and otherwise empty. */
+    public static byte[] revisionKey(long revision, String suffix) {
         return ByteBuffer.allocate(17 + suffix.length())
                 .putLong(revision)
                 .put((byte) '_')

@@ -69,8 +69,18 @@ public final class WalWriter {
     /** Rotates to the next segment. */
     public WalWriter cut(long nextIndex) {
         save(0);
+        return cutWithoutSaving(nextIndex);
+    }
+
+    /** Rotates to the next segment without writing the current one to the directory. */
+    public WalWriter cutWithoutSaving(long nextIndex) {
         startSegment(sequence + 1, nextIndex);
         return this;
+    }
+
+    /** Returns the content of the current segment. */
+    public byte[] toByteArray() {
+        return segment.toByteArray();
     }
 
     /** Rotates to a new segment, leaving a gap in the sequence. */

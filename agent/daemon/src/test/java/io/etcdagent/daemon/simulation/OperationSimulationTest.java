@@ -1,0 +1,350 @@
+package io.etcdagent.daemon.simulation;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.http.ApiException;
+import io.etcdagent.daemon.http.Caller;
+import io.etcdagent.daemon.http.Role;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.UnlockRequest;
+import io.etcdagent.protocol.Verdict;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Random;
+import java.util.function.BooleanSupplier;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/**
+ * Runs each operation that changes data or membership in the situation that it is meant for. The agent crashes or loses
+ * power just before a random change to a file, and the operation is repeated if it was undone. It must reach its goal
+ * without losing an acknowledged write or creating a second cluster.
+ */
+class OperationSimulationTest {
+
+    private static final List<String> HOSTS = List.of("host1", "host2", "host3");
+    private static final String TOKEN = "production";
+    private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
+    private static final Duration TIMEOUT = Duration.ofMinutes(20);
+
+    /** Exceeds the time for which etcd rejects a membership change after a member has connected. */
+    private static final Duration SETTLE_TIME = Duration.ofSeconds(20);
+
+    /** The number of file changes of the longest operation, in either area. */
+    private static final int MAX_FILE_CHANGES = 150;
+
+    private enum Case {
+        RECOVER_WIPED,
+        RECOVER_ROLLED_BACK,
+        REBUILD_FROM_DISK,
+        REBUILD_FROM_BACKUP,
+        JOIN,
+        JOIN_REPLACE,
+        LEAVE,
+        REMOVE,
+        UPDATE_PEER_URL,
+        DEFRAGMENT,
+        CLEAR_ALARM
+    }
+
+    private static OperationRequest overriding(GateId gate, OperationRequest request) {
+        return request.withOverrides(List.of(gate.wireName())).withReason("the host is lost");
+    }
+
+    private static final class Cluster {
+        private final Scheduler scheduler;
+        private final SimulatedEtcd etcd;
+        private final SimulatedClients clients;
+        private final List<SimulatedHost> hosts;
+        private final SimulatedHost host;
+        private final SimulatedHost peer;
+        private final boolean injectFault;
+
+        private Cluster(Scheduler scheduler, boolean injectFault) {
+            this.scheduler = scheduler;
+            this.injectFault = injectFault;
+            etcd = new SimulatedEtcd(scheduler);
+            hosts = SimulatedHost.createCluster(scheduler, etcd, HOSTS, settings -> settings.withToken(TOKEN));
+            host = hosts.get(0);
+            peer = hosts.get(1);
+            clients = new SimulatedClients(scheduler, etcd);
+            scheduler.addInvariant(
+                    "at most one cluster serves", () -> etcd.servingClusters().size() <= 1);
+            clients.start(Duration.ofSeconds(3));
+            settle();
+        }
+
+        private void settle() {
+            scheduler.sleep(SETTLE_TIME, "settle");
+        }
+
+        private EtcdData data() {
+            return etcd.servingClusters().get(0).data();
+        }
+
+        private List<String> voters() {
+            return etcd.servingClusters().stream()
+                    .flatMap(cluster -> cluster.data().members().voters().stream())
+                    .map(Member::name)
+                    .sorted()
+                    .toList();
+        }
+
+        private SimulatedHost newSpare() {
+            SimulatedHost spare =
+                    SimulatedHost.createSpare(scheduler, etcd, NodeSettings.of("host4", List.of("host4")));
+            settle();
+            return spare;
+        }
+
+        private OperationRequest joinRequest() {
+            return OperationRequest.of(OperationKind.JOIN)
+                    .withEndpoint(peer.agentEndpoint().toString());
+        }
+
+        /** Submits the request until it has reached its goal. Without a fault, the first attempt must succeed. */
+        private void run(SimulatedHost target, OperationRequest request, BooleanSupplier goal)
+                throws RequestRefusedException, ApiException {
+            Random random = scheduler.random();
+            if (!injectFault) {
+                submit(target, request);
+                awaitIdle(target);
+                OperationView operation = lastOperation(target);
+                assertEquals(OperationState.SUCCEEDED, operation.state(), operation.toString());
+                assertTrue(goal.getAsBoolean());
+                return;
+            }
+            target.crashBeforeFileChange(
+                    random.nextBoolean() ? Area.DATA : Area.STATE,
+                    1 + random.nextInt(1 + random.nextInt(MAX_FILE_CHANGES)),
+                    random.nextBoolean());
+            long deadline = scheduler.deadlineAfter(TIMEOUT);
+            while (!goal.getAsBoolean()) {
+                assertTrue(scheduler.nanos() < deadline, "the operation did not reach its goal");
+                try {
+                    submit(target, request);
+                } catch (ApiException e) {
+                    scheduler.record("refused:", e);
+                }
+                awaitIdle(target);
+                target.crashBeforeFileChange(Area.DATA, 0, false);
+                settle();
+            }
+        }
+
+        private Optional<OperationView> submit(SimulatedHost target, OperationRequest request)
+                throws RequestRefusedException, ApiException {
+            return target.call(api -> api.operations().start(request, Optional.empty(), OPERATOR));
+        }
+
+        private OperationView lastOperation(SimulatedHost target) throws RequestRefusedException, ApiException {
+            return target.call(api -> api.operations().operations().get(0)).orElseThrow();
+        }
+
+        private void awaitIdle(SimulatedHost target) {
+            long deadline = scheduler.deadlineAfter(TIMEOUT);
+            do {
+                assertTrue(scheduler.nanos() < deadline, "the operation did not finish");
+                scheduler.sleep(POLL_INTERVAL, "await the operation");
+            } while (!target.isIdle());
+        }
+
+        private void assertDiagnosis(SimulatedHost target, DiagnosisId expected) throws Exception {
+            assertEquals(
+                    expected.wireName(),
+                    target.call(api -> api.health().diagnosis())
+                            .orElseThrow()
+                            .findings()
+                            .get(0)
+                            .id());
+        }
+
+        private void recover(SimulatedHost target, ClusterId clusterId) throws Exception {
+            Optional<EtcdData> oldData = target.data();
+            run(
+                    target,
+                    OperationRequest.of(OperationKind.RECOVER),
+                    () -> etcd.node(target.name()).hasQuorum()
+                            && voters().contains(target.name())
+                            && target.data().orElseThrow().clusterId().equals(clusterId)
+                            && !target.data().map(EtcdData::memberId).equals(oldData.map(EtcdData::memberId)));
+        }
+
+        private void rebuild(Optional<String> backup) throws Exception {
+            ClusterId oldId = peer.data().orElseThrow().clusterId();
+            run(
+                    host,
+                    overriding(
+                            GateId.MEMBERS_LOST,
+                            OperationRequest.of(OperationKind.REBUILD)
+                                    .withCluster(TOKEN)
+                                    .withBackup(backup.orElse(null))),
+                    () -> voters().equals(List.of("host1")));
+            assertNotEquals(oldId, data().clusterId());
+        }
+
+        private void stopClients() {
+            clients.stop();
+            settle();
+        }
+
+        private void assertHealthyWithoutLoss() throws Exception {
+            long deadline = scheduler.deadlineAfter(TIMEOUT);
+            SimulatedHost observer = voters().contains(peer.name()) ? peer : host;
+            while (!observer.call(api -> api.health().freshHealth().cluster().verdict())
+                    .equals(Optional.of(Verdict.HEALTHY))) {
+                assertTrue(scheduler.nanos() < deadline, "the cluster did not become healthy");
+                settle();
+            }
+            assertEquals(List.of(), clients.missingFrom(data()));
+        }
+
+        private void simulate(Case testCase) throws Exception {
+            SimulatedHost third = hosts.get(2);
+            ClusterId clusterId = data().clusterId();
+            switch (testCase) {
+                case RECOVER_WIPED -> {
+                    host.wipeData();
+                    host.unit().kill(Duration.ofSeconds(1));
+                    settle();
+                    assertDiagnosis(host, DiagnosisId.WIPED);
+                    recover(host, clusterId);
+                }
+                case RECOVER_ROLLED_BACK -> {
+                    SimulatedHost.DiskImage image = host.saveDiskImage();
+                    scheduler.sleep(Duration.ofMinutes(4), "write after the image");
+                    host.restoreDataImage(image);
+                    awaitIdle(host);
+                    settle();
+                    host.unit().stopByHand();
+                    settle();
+                    assertDiagnosis(host, DiagnosisId.ROLLED_BACK);
+                    recover(host, clusterId);
+                }
+                case REBUILD_FROM_DISK -> {
+                    peer.unit().stopByHand();
+                    third.unit().stopByHand();
+                    settle();
+                    rebuild(Optional.empty());
+                    recover(peer, data().clusterId());
+                    settle();
+                    recover(third, data().clusterId());
+                }
+                case REBUILD_FROM_BACKUP -> {
+                    stopClients();
+                    host.call(api -> api.backupStarter().start(new BackupRequest(false)));
+                    settle();
+                    hosts.forEach(member -> member.unit().stopByHand());
+                    settle();
+                    host.wipeData();
+                    rebuild(Optional.of(host.allCopies().get(0).path()));
+                }
+                case JOIN -> run(newSpare(), joinRequest(), () -> voters().contains("host4"));
+                case JOIN_REPLACE -> {
+                    third.powerOff();
+                    run(
+                            newSpare(),
+                            overriding(GateId.HOST_LOST, joinRequest().withMember("host3")),
+                            () -> voters().equals(List.of("host1", "host2", "host4")));
+                }
+                case LEAVE ->
+                    run(
+                            host,
+                            OperationRequest.of(OperationKind.LEAVE).withAllowOutage(true),
+                            () -> voters().equals(List.of("host2", "host3"))
+                                    && host.unit().isStartBlocked());
+                case REMOVE -> {
+                    third.powerOff();
+                    settle();
+                    run(
+                            host,
+                            overriding(
+                                    GateId.HOST_LOST,
+                                    OperationRequest.of(OperationKind.REMOVE).withMember("host3")),
+                            () -> voters().equals(List.of("host1", "host2")));
+                }
+                case UPDATE_PEER_URL -> {
+                    URI url = URI.create("http://host1:2381");
+                    host.changeSettings(settings -> settings.withPeerUrl(url));
+                    run(
+                            host,
+                            OperationRequest.of(OperationKind.UPDATE_PEER_URL),
+                            () -> data().membership().findByPeerUrl(url).isPresent());
+                }
+                case DEFRAGMENT -> {
+                    clients.writeHistory(500L << 20);
+                    etcd.connections(host.name(), scheduler.newProcess("client"))
+                            .get(host.agentEndpoint())
+                            .compact(data().revision(), TIMEOUT);
+                    settle();
+                    run(
+                            host,
+                            OperationRequest.of(OperationKind.DEFRAGMENT),
+                            () -> host.data().orElseThrow().dbSize() < 100L << 20);
+                }
+                case CLEAR_ALARM -> {
+                    clients.exceedQuota();
+                    settle();
+                    assertNotEquals(List.of(), data().alarms());
+                    run(
+                            host,
+                            OperationRequest.of(OperationKind.CLEAR_ALARM),
+                            () -> data().alarms().isEmpty());
+                }
+            }
+            assertHealthyWithoutLoss();
+        }
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void operation_withoutFault_succeeds(Case testCase) {
+        Scheduler.runMany(1, scheduler -> new Cluster(scheduler, false).simulate(testCase));
+    }
+
+    static void crashScenario(Scheduler scheduler) throws Exception {
+        Case testCase = Case.values()[scheduler.random().nextInt(Case.values().length)];
+        scheduler.record("case", testCase);
+        new Cluster(scheduler, true).simulate(testCase);
+    }
+
+    @Test
+    void operation_crashAtFileChange_reachesGoal() {
+        Scheduler.runMany(2, OperationSimulationTest::crashScenario);
+    }
+
+    @Test
+    void unlock_ownerIsGone_removesRecord() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, false);
+            SimulatedUnit unit = cluster.host.unit();
+            String id = cluster.submit(cluster.host, OperationRequest.of(OperationKind.STOP))
+                    .orElseThrow()
+                    .id();
+            cluster.awaitIdle(cluster.host);
+            cluster.host.crash(Duration.ofDays(1));
+            unit.startByHand();
+            scheduler.sleep(Duration.ofMinutes(1), "await lease expiry");
+
+            cluster.peer.call(api -> api.locks().unlock(new UnlockRequest(id, "the agent is gone", true), OPERATOR));
+
+            assertEquals(List.of(), cluster.etcd.committedKeys(SimulatedAgent.KEYS.disruption()));
+        });
+    }
+}

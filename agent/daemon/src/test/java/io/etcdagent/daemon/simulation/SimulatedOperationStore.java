@@ -1,0 +1,107 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.simulation.filesystem.Content;
+import io.etcdagent.daemon.simulation.filesystem.Inode;
+import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.util.Optional;
+import java.util.function.Consumer;
+
+/** Wraps the shipped operation store on a simulated disk, to inject failures and to let invariants read it. */
+final class SimulatedOperationStore implements OperationStore {
+
+    private static final String FILE = SimulatedDisk.STATE_DIRECTORY + "/" + FILE_NAME;
+
+    private final Scheduler scheduler;
+    private final SimulatedDisk disk;
+    private final OperationStore delegate;
+    private long lastWriteNanos;
+    private Consumer<OperationCheckpoint> beforeWrite = checkpoint -> {};
+    private int remainingFailures;
+
+    // Invariants and health checks read the checkpoint far more often than it changes.
+    private Content parsedContent = Content.EMPTY;
+    private Optional<OperationCheckpoint> parsedCheckpoint = Optional.empty();
+
+    SimulatedOperationStore(Scheduler scheduler, SimulatedDisk disk) {
+        this.scheduler = scheduler;
+        this.disk = disk;
+        this.delegate = OperationStore.of(new AtomicFile(disk.path(FILE)));
+    }
+
+    /** Sets a listener that is called on the agent's thread before each write. */
+    void beforeWrite(Consumer<OperationCheckpoint> listener) {
+        beforeWrite = listener;
+    }
+
+    /** Fails the given number of writes, as a full disk would. */
+    void failNextWrites(int writes) {
+        remainingFailures = writes;
+    }
+
+    /** Returns the stored checkpoint without adding to the trace. */
+    Optional<OperationCheckpoint> storedCheckpoint() {
+        Content content = disk.find(FILE).map(Inode::content).orElse(Content.EMPTY);
+        if (content != parsedContent) {
+            parsedContent = content;
+            parsedCheckpoint = content == Content.EMPTY ? Optional.empty() : Optional.of(parse(content));
+        }
+        return parsedCheckpoint;
+    }
+
+    private static OperationCheckpoint parse(Content content) {
+        try {
+            return VersionedJson.read(
+                    new String(content.bytes(), StandardCharsets.UTF_8), OperationCheckpoint.class, FILE);
+        } catch (CoordinationException e) {
+            throw new IllegalStateException("the checkpoint was not written atomically", e);
+        }
+    }
+
+    /**
+     * Returns whether the stored checkpoint is in the stop phase, from which a restarted agent concludes that etcd may
+     * have been stopped.
+     */
+    boolean isInStopPhase() {
+        return storedCheckpoint()
+                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOP)
+                .isPresent();
+    }
+
+    long lastWriteNanos() {
+        return lastWriteNanos;
+    }
+
+    /** Deletes the checkpoint. */
+    void wipe() {
+        disk.delete(SimulatedDisk.STATE_DIRECTORY, FILE_NAME);
+    }
+
+    @Override
+    public Optional<OperationCheckpoint> read() throws OperationStoreException {
+        // An empty file can only be the result of a missing sync, which the shipped store reports.
+        return storedCheckpoint().isEmpty() ? delegate.read() : storedCheckpoint();
+    }
+
+    @Override
+    public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
+        beforeWrite.accept(checkpoint);
+        scheduler.yieldToOthers("write checkpoint:", checkpoint);
+        if (remainingFailures > 0) {
+            remainingFailures--;
+            IOException cause = new IOException("No space left on device");
+            throw new OperationStoreException("Cannot write the checkpoint: " + cause.getMessage(), cause);
+        }
+        delegate.write(checkpoint);
+        lastWriteNanos = scheduler.nanos();
+        scheduler.yieldToOthers("fsync checkpoint");
+    }
+}

@@ -1,0 +1,104 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.etcd.ClientTls;
+import io.etcdagent.daemon.etcd.EtcdHttp;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.Network;
+import io.etcdagent.daemon.etcd.PeerListener;
+import java.io.IOException;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.LongSupplier;
+
+/** The HTTP requests and the peer port of an agent on a simulated host. */
+final class SimulatedSockets extends Network {
+
+    /** The members dial a learner at this interval. */
+    private static final Duration DIAL_INTERVAL = Duration.ofMillis(100);
+
+    private static final String METRICS = """
+            etcd_disk_wal_fsync_duration_seconds_count 0
+            etcd_disk_wal_fsync_duration_seconds_sum 0
+            etcd_disk_backend_commit_duration_seconds_count 0
+            etcd_disk_backend_commit_duration_seconds_sum 0
+            etcd_server_leader_changes_seen_total 1
+            """;
+
+    private final Scheduler scheduler;
+    private final SimulatedEtcd etcd;
+    private final String host;
+
+    SimulatedSockets(Scheduler scheduler, SimulatedEtcd etcd, String host) {
+        this.scheduler = scheduler;
+        this.etcd = etcd;
+        this.host = host;
+    }
+
+    @Override
+    public EtcdHttp newHttpClient(Optional<ClientTls> tls, LongSupplier nanoClock) {
+        return new EtcdHttp(tls, nanoClock) {
+            @Override
+            public Response get(URI endpoint, String path, Duration timeout) throws IOException {
+                EtcdNode node = connect(endpoint, timeout);
+                return new Response(
+                        200,
+                        METRICS + "etcd_server_quota_backend_bytes "
+                                + node.settings().quotaBytes() + "\nprocess_start_time_seconds " + node.startCount()
+                                + "\n");
+            }
+
+            @Override
+            public void probe(URI endpoint, String path, Duration timeout) throws IOException {
+                connect(endpoint, timeout);
+            }
+        };
+    }
+
+    private EtcdNode connect(URI url, Duration timeout) throws IOException {
+        scheduler.currentTask();
+        if (!etcd.isConnected(host, url.getHost())) {
+            scheduler.sleep(timeout, "connect to", url);
+            throw new IOException("timed out after " + timeout.toMillis() + " ms");
+        }
+        return etcd.network()
+                .findClientListener(url)
+                .or(() -> etcd.network().findPeerListener(url))
+                .orElseThrow(() -> new IOException("Connection refused"));
+    }
+
+    @Override
+    public void checkBind(URI listenUrl, boolean checkPort) throws IOException {
+        if (checkPort && etcd.network().findPeerListener(listenUrl).isPresent()) {
+            throw new IOException("Cannot listen on " + listenUrl + ": Address already in use");
+        }
+    }
+
+    @Override
+    public PeerPort listen(List<URI> listenUrls, Optional<PeerListener.Identity> identity) throws IOException {
+        URI url = listenUrls.get(0);
+        checkBind(url, true);
+        Set<MemberId> senders = new TreeSet<>();
+        return new PeerPort() {
+            @Override
+            public Set<MemberId> poll() {
+                scheduler.sleep(DIAL_INTERVAL, "accept on", url);
+                senders.addAll(etcd.dialers(url));
+                return new TreeSet<>(senders);
+            }
+
+            @Override
+            public Optional<String> lastError() {
+                return Optional.empty();
+            }
+
+            @Override
+            public void close() {
+                // The port is not reserved against etcd.
+            }
+        };
+    }
+}
