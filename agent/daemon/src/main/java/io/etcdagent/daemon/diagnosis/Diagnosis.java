@@ -18,6 +18,7 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /** Matches the evidence against the {@link FailureCatalog}. Performs no I/O. */
 final class Diagnosis {
@@ -52,7 +53,7 @@ final class Diagnosis {
     static DiagnosisReport of(Evidence evidence) {
         Map<DiagnosisId, String> loggedLines =
                 findFailureLogLines(evidence.log().relevantInvocation());
-        Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line, 0, 0));
+        Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line.text(), 0, 0));
         List<Match> matches = new ArrayList<>();
         List<RuledOutView> ruledOut = new ArrayList<>();
         for (Failure failure : FailureCatalog.ALL) {
@@ -72,7 +73,10 @@ final class Diagnosis {
                         .or(() -> preconditions.stream()
                                 .filter(ConditionResult::isUnmet)
                                 .map(ConditionResult::message)
-                                .findFirst());
+                                .findFirst())
+                        .or(() -> failure.severity() == Severity.FATAL
+                                ? ExitEvidence.contradiction(evidence)
+                                : Optional.empty());
                 if (contradiction.isPresent()) {
                     ruledOut.add(new RuledOutView(failure.id().wireName(), line.get(), contradiction.get()));
                 } else {
@@ -133,11 +137,12 @@ final class Diagnosis {
     /** Returns the latest matching log line for each failure. */
     private static Map<DiagnosisId, String> findFailureLogLines(InvocationLog invocation) {
         Map<DiagnosisId, String> loggedLines = new EnumMap<>(DiagnosisId.class);
-        for (String line : invocation.linesSinceMembershipChange()) {
-            FailureCatalog.findLogMatch(line)
-                    .ifPresent(match ->
-                            loggedLines.put(match.failure().id(), EtcdLog.truncate(line, match.from(), match.to())));
-        }
+        Stream.concat(
+                        invocation.linesSinceMembershipChange().stream()
+                                .map(line -> FailureCatalog.findLogMatch(line, false)),
+                        invocation.exitReport().stream().map(line -> FailureCatalog.findLogMatch(line, true)))
+                .flatMap(Optional::stream)
+                .forEach(match -> loggedLines.put(match.failure().id(), match.quote()));
         return loggedLines;
     }
 
@@ -172,11 +177,13 @@ final class Diagnosis {
         if (recovery == RecoveryAdvice.RECOMMENDED) {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
             boolean aheadOfCluster = DiskEvidence.isAheadOfCluster(evidence);
-            steps.addAll(aheadOfCluster ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
-            // A replacement is recommended only if every condition is confirmed.
-            recovery = !aheadOfCluster && match.results().stream().allMatch(ConditionResult::isMet)
-                    ? recovery
-                    : RecoveryAdvice.OPERATOR_DECISION;
+            boolean confirmed = match.results().stream().allMatch(ConditionResult::isMet);
+            if (aheadOfCluster) {
+                steps.addAll(NextSteps.keepOrReplace(evidence));
+            } else {
+                steps.addAll(confirmed ? NextSteps.replace(evidence) : NextSteps.confirmFirst());
+            }
+            recovery = confirmed && !aheadOfCluster ? recovery : RecoveryAdvice.OPERATOR_DECISION;
         }
         return new FindingView(
                 failure.id().wireName(),

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.unit.LogTail;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -101,7 +102,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
         Optional<FileChange> change = etcdDown && !invocation.lines().isEmpty()
                 ? findChangeAfterExit(invocation, observation.unit().flatMap(UnitState::since), member, skippedChecks)
                 : Optional.empty();
-        boolean checkDatabase = change.isEmpty() && isUnexplainedCrash(invocation);
+        boolean checkDatabase = change.isEmpty() && mayBeDatabaseCrash(invocation);
         Optional<DiskEvidence> disk = member.map(config -> diskReader.read(config, etcdDown, checkDatabase));
         disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
         return Diagnosis.of(new Evidence(
@@ -116,10 +117,14 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
                 skippedChecks));
     }
 
-    private static boolean isUnexplainedCrash(InvocationLog invocation) {
+    private static boolean mayBeDatabaseCrash(InvocationLog invocation) {
         return invocation.hasCrashed()
                 && invocation.stage() != InvocationLog.Stage.CONFIGURING
-                && invocation.exitLine().flatMap(FailureCatalog::findLogMatch).isEmpty();
+                && invocation
+                        .exitLine()
+                        .flatMap(line -> FailureCatalog.findLogMatch(line, true))
+                        .filter(match -> match.failure().id() != DiagnosisId.DATABASE_CORRUPT)
+                        .isEmpty();
     }
 
     /**
@@ -164,13 +169,13 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
         if (change == null || log.relevantInvocation().stage() == InvocationLog.Stage.LOADING_DATA) {
             return log;
         }
-        List<String> lines = log.current().stream()
+        List<LogLine> lines = log.current().stream()
                 .filter(line -> !isLoggedBefore(line, change.time()))
                 .toList();
         return new EtcdLog(lines, log.previous());
     }
 
-    private static boolean isLoggedBefore(String line, Instant cutoff) {
+    private static boolean isLoggedBefore(LogLine line, Instant cutoff) {
         return InvocationLog.parseTimestamp(line)
                 .map(time -> time.isBefore(cutoff))
                 .orElse(false);
@@ -185,24 +190,24 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
 
     /** Reads the journal and, if etcd logs to a file ({@code --log-outputs}), that file. */
     private EtcdLog readLog(HealthObservation observation, Optional<Path> logFile, List<String> skippedChecks) {
-        List<String> current = new ArrayList<>();
-        List<String> previous = List.of();
+        List<LogLine> current = new ArrayList<>();
+        List<LogLine> previous = List.of();
         if (logFile.isPresent()) {
             try {
-                current.addAll(InvocationLog.fromLatest(LogTail.read(logFile.get(), MAX_LOG_LINES))
+                current.addAll(InvocationLog.fromLatest(EtcdLog.parse(LogTail.read(logFile.get(), MAX_LOG_LINES)))
                         .lines());
             } catch (IOException e) {
                 skippedChecks.add("Cannot read etcd's log file " + logFile.get() + ": " + e);
             }
         }
         try {
-            current.addAll(unit.invocationLog(MAX_LOG_LINES));
+            current.addAll(EtcdLog.parse(unit.invocationLog(MAX_LOG_LINES)));
             UnitState state = observation.unit().orElse(null);
             // If the current invocation has already exited, its own log contains the error.
             if (state != null
                     && isRecentlyAutoRestarted(state, observation.observedAt())
                     && (state.mainPid() != 0 || current.isEmpty())) {
-                previous = EtcdLog.previousInvocationLines(unit.logTail(MAX_LOG_LINES));
+                previous = EtcdLog.previousInvocationLines(EtcdLog.parse(unit.logTail(MAX_LOG_LINES)));
             }
         } catch (UnitException e) {
             skippedChecks.add("Cannot read etcd's log: " + e.getMessage());

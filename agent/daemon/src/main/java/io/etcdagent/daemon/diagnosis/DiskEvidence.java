@@ -19,6 +19,8 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
  * The state of the local member's data on disk, and the conditions that depend on it.
@@ -29,6 +31,7 @@ import java.util.function.Predicate;
  * @param freeBytes the bytes available to etcd's user; empty if unknown
  * @param wal a summary of the WAL; empty while etcd is running or if the WAL is unreadable
  * @param walError the reason why the WAL could not be read
+ * @param databaseIndex the last index that the database file has applied; empty unless etcd is down and has a snapshot
  * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
  */
 record DiskEvidence(
@@ -41,6 +44,7 @@ record DiskEvidence(
         OptionalLong freeBytes,
         Optional<WalSummary> wal,
         Optional<String> walError,
+        OptionalLong databaseIndex,
         Optional<String> databaseCorruption) {
 
     enum DirectoryState {
@@ -53,6 +57,10 @@ record DiskEvidence(
 
     /** The space that etcd preallocates for a WAL segment (SegmentSizeBytes in server/storage/wal/wal.go). */
     private static final long SEGMENT_BYTES = 64_000_000;
+
+    /** Matches the two indexes in Raft's panic about lost entries (commitTo in etcd-io/raft). */
+    private static final Pattern LOST_ENTRIES =
+            Pattern.compile("tocommit\\((\\d{1,18})\\).{1,20}lastIndex\\((\\d{1,18})\\)");
 
     private static ConditionResult evaluate(Evidence evidence, Function<DiskEvidence, ConditionResult> condition) {
         return evidence.disk()
@@ -105,10 +113,55 @@ record DiskEvidence(
         return wal.isPresent() && wal.get().lastIndexAtStart() != 0;
     }
 
-    /** Met if the disk does not contradict a log line that reports missing data. */
+    /** Met if the disk confirms a log line that reports missing data. */
     static ConditionResult noRaftHistory(Evidence evidence) {
-        return evaluateContents(
+        ConditionResult result = evaluateContents(
                 evidence, disk -> !disk.hasData() || (disk.snapshotIndex.isEmpty() && !disk.hasWalEntries()));
+        return result.isMet() && dataPresent(evidence).isMet() ? checkWal(evidence, summary -> result) : result;
+    }
+
+    private static ConditionResult checkWal(Evidence evidence, Function<WalSummary, ConditionResult> condition) {
+        return evidence.disk()
+                .flatMap(DiskEvidence::wal)
+                .map(condition)
+                .orElseGet(
+                        () -> ConditionResult.unknown("The WAL was not read. It can be read only while etcd is down."));
+    }
+
+    /** Met if the WAL ends exactly where etcd's panic says that it does. */
+    static ConditionResult walEndsAtLoggedIndex(Evidence evidence) {
+        Matcher panic = LOST_ENTRIES.matcher(
+                evidence.invocationLog().exitLine().map(LogLine::message).orElse(""));
+        if (!panic.find()) {
+            return ConditionResult.unknown("etcd did not exit with that error.");
+        }
+        long commitIndex = Long.parseLong(panic.group(1));
+        long lastIndex = Long.parseLong(panic.group(2));
+        return checkWal(evidence, summary -> {
+            String message = describeEnd(summary) + ", and the leader expected index " + commitIndex + ".";
+            if (summary.lastIndexAtStart() >= commitIndex) {
+                return ConditionResult.unmet(message);
+            }
+            return summary.lastIndexAtStart() == lastIndex
+                    ? ConditionResult.met(message)
+                    : ConditionResult.unknown(message);
+        });
+    }
+
+    /** Met if etcd cannot start from the WAL. Never unmet, because etcd may reject more than the agent's reader does. */
+    static ConditionResult walUnusable(Evidence evidence) {
+        return checkWal(
+                evidence,
+                summary -> summary.startable()
+                        ? ConditionResult.unknown("The agent found no corruption in the WAL.")
+                        : ConditionResult.met("etcd cannot start from this WAL."));
+    }
+
+    static ConditionResult databaseBehindSnapshot(Evidence evidence) {
+        return ConditionResult.metIfPresent(evidence.disk()
+                .filter(disk ->
+                        disk.databaseIndex.isPresent() && disk.databaseIndex.getAsLong() < disk.snapshotIndex.orElse(0))
+                .map(disk -> "The database file has applied index " + disk.databaseIndex.getAsLong() + "."));
     }
 
     static ConditionResult directoryMissing(Evidence evidence) {

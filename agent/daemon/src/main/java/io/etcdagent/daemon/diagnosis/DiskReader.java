@@ -92,19 +92,21 @@ public final class DiskReader {
         } catch (IOException e) {
             state = DirectoryState.UNREADABLE;
         }
+        OptionalLong snapshotIndex = snapshots.stream()
+                .flatMap(name -> SNAPSHOT_NAME.matcher(name).results())
+                .mapToLong(match -> Long.parseUnsignedLong(match.group(1), 16))
+                .max();
         return new DiskEvidence(
                 directory,
                 state,
                 walDirectory,
                 (int) segments.stream().filter(name -> name.endsWith(".wal")).count(),
                 snapshots.contains(String.valueOf(databaseFile.getFileName())),
-                snapshots.stream()
-                        .flatMap(name -> SNAPSHOT_NAME.matcher(name).results())
-                        .mapToLong(match -> Long.parseUnsignedLong(match.group(1), 16))
-                        .max(),
+                snapshotIndex,
                 freeBytes(directory),
                 wal,
                 walError.map(reason -> "Cannot read the WAL: " + reason),
+                etcdDown && snapshotIndex.isPresent() ? readDatabaseIndex(databaseFile) : OptionalLong.empty(),
                 checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty());
     }
 
@@ -116,6 +118,18 @@ public final class DiskReader {
                 directory.resolve("member"),
                 MemberFiles.databaseFile(directory),
                 member.settings().walDirectory().value());
+    }
+
+    /** Returns the last applied index, which is 0 for a missing or new file, or empty if the file is unreadable. */
+    private static OptionalLong readDatabaseIndex(Path file) {
+        try {
+            return OptionalLong.of(
+                    MvccStore.read(file, MvccStore::consistentIndex).value().orElse(0));
+        } catch (NoSuchFileException e) {
+            return OptionalLong.of(0);
+        } catch (IOException | CorruptionException e) {
+            return OptionalLong.empty();
+        }
     }
 
     /** Runs the same check as {@code db check}. Returns empty if the file is intact or the check timed out. */

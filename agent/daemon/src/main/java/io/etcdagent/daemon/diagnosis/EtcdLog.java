@@ -2,30 +2,31 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.discovery.EtcdOutput;
 import java.util.List;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 
 /**
- * etcd's log, with terminal control characters and the values of settings removed. The lines contain untrusted input such as keys.
+ * etcd's log, with terminal control characters and the values of settings removed. The lines contain untrusted input
+ * such as keys.
  *
  * @param current the last lines of the latest invocation, oldest first
  * @param previous the lines of the previous invocation if systemd has just restarted etcd automatically
  */
-public record EtcdLog(List<String> current, List<String> previous) {
+record EtcdLog(List<LogLine> current, List<LogLine> previous) {
 
     /** Control, format, private-use and unassigned characters, and surrogate pairs, which truncation could split. */
     private static final Pattern UNSAFE_CHARACTERS = Pattern.compile("[\\p{C}\\x{10000}-\\x{10FFFF}]");
 
     private static final Pattern WHITESPACE = Pattern.compile("[\\t\\p{Zl}\\p{Zp}]");
 
-    /** Matches blank lines and the stack trace of a Go panic. */
+    /** Matches the stack trace of a Go panic. */
     private static final Pattern STACK_TRACE =
-            Pattern.compile("^\\s*$|^goroutine \\d+ \\[|^created by |^\\s*\\S+\\.go:\\d+(?: \\+0x[0-9a-f]+)?$"
+            Pattern.compile("^goroutine \\d+ \\[|^created by |^\\s*\\S+\\.go:\\d+(?: \\+0x[0-9a-f]+)?$"
                     + "|^[\\w./*()-]+\\((?:0x|\\{|\\.\\.\\.|\\)|[0-9a-fx?, ]+\\)).*$");
 
     /** The message that systemd logs when it restarts a unit automatically (src/core/service.c). */
-    private static final Pattern AUTO_RESTART =
-            Pattern.compile("Scheduled restart job, restart counter is at |hold-off time over, scheduling restart");
+    private static final Pattern AUTO_RESTART = Pattern.compile(
+            "\\S+\\.service: (?:Scheduled restart job, |Service hold-off time over, scheduling restart)");
 
     /** Large enough to include the error that precedes etcd's usage text. */
     private static final int MAX_TAIL_LINES = 20;
@@ -33,9 +34,11 @@ public record EtcdLog(List<String> current, List<String> previous) {
     private static final int MAX_LINE_LENGTH = 400;
     private static final int LEADING_CONTEXT = 100;
 
-    public EtcdLog {
-        current = current.stream().map(EtcdLog::sanitize).toList();
-        previous = previous.stream().map(EtcdLog::sanitize).toList();
+    /** Parses lines as they were read from the journal or from a log file. */
+    static List<LogLine> parse(List<String> lines) {
+        return LogLine.dropContinuations(lines).stream()
+                .map(line -> LogLine.parse(sanitize(line)))
+                .toList();
     }
 
     private static String sanitize(String line) {
@@ -44,33 +47,34 @@ public record EtcdLog(List<String> current, List<String> previous) {
                 .replaceAll("?");
     }
 
-    /**
-     * Returns the invocation that explains the failure. The previous invocation is used only if the current one has
-     * neither exited nor reached a later stage, and so may still fail in the same way.
-     */
+    /** Returns the invocation that explains the failure: the previous one if the current one may still fail like it. */
     InvocationLog relevantInvocation() {
+        return InvocationLog.fromLatest(isPreviousRelevant() ? previous : current);
+    }
+
+    /** Returns whether the current invocation has neither exited nor reached a later stage than the previous one. */
+    boolean isPreviousRelevant() {
         InvocationLog currentInvocation = InvocationLog.fromLatest(current);
         InvocationLog previousInvocation = InvocationLog.fromLatest(previous);
-        boolean mayRepeat = !previous.isEmpty()
+        return !previous.isEmpty()
                 && currentInvocation.exitLine().isEmpty()
                 && (currentInvocation.stage().compareTo(previousInvocation.stage()) <= 0
                         || previousInvocation.stage() == InvocationLog.Stage.UNKNOWN);
-        return mayRepeat ? previousInvocation : currentInvocation;
     }
 
-    static boolean hasStackTrace(List<String> lines) {
-        return lines.stream()
-                .anyMatch(line -> !line.isBlank() && STACK_TRACE.matcher(line).find());
+    static boolean isStackTrace(LogLine line) {
+        return STACK_TRACE.matcher(line.text()).lookingAt();
     }
 
     /**
      * Returns the last lines without stack traces. Falls back to the previous invocation if the current one is empty.
      */
-    public List<String> tail() {
-        Stream<String> source = current.isEmpty() ? previous.stream() : current.stream();
-        List<String> lines = source.filter(line -> !STACK_TRACE.matcher(line).find())
-                .map(line -> truncate(line, 0, 0))
-                .toList();
+    List<String> tail() {
+        List<String> lines = (current.isEmpty() ? previous : current)
+                .stream()
+                        .filter(line -> !line.text().isBlank() && !isStackTrace(line))
+                        .map(line -> truncate(line.text(), 0, 0))
+                        .toList();
         return lines.subList(Math.max(0, lines.size() - MAX_TAIL_LINES), lines.size());
     }
 
@@ -86,9 +90,10 @@ public record EtcdLog(List<String> current, List<String> previous) {
     }
 
     /** Returns the lines between the last two automatic restarts, or an empty list if there was no restart. */
-    static List<String> previousInvocationLines(List<String> lines) {
-        List<String> beforeLastRestart = lines.subList(0, Math.max(0, InvocationLog.lastIndexOf(AUTO_RESTART, lines)));
+    static List<LogLine> previousInvocationLines(List<LogLine> lines) {
+        Predicate<LogLine> isRestart = line -> AUTO_RESTART.matcher(line.text()).lookingAt();
+        List<LogLine> beforeLastRestart = lines.subList(0, Math.max(0, InvocationLog.lastIndexOf(isRestart, lines)));
         return beforeLastRestart.subList(
-                InvocationLog.lastIndexOf(AUTO_RESTART, beforeLastRestart) + 1, beforeLastRestart.size());
+                InvocationLog.lastIndexOf(isRestart, beforeLastRestart) + 1, beforeLastRestart.size());
     }
 }

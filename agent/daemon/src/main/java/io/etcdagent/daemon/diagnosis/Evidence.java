@@ -368,8 +368,11 @@ record Evidence(
 
     /** Met if peers expected a different member ID, which means that etcd may have run with another member's data. */
     ConditionResult peersExpectAnotherId() {
-        return invocationLog().lines().stream()
-                        .anyMatch(line -> ID_MISMATCH.matcher(line).find())
+        // Anyone who can reach the peer port can cause such a line.
+        boolean ownsWal = disk.flatMap(data -> data.walOwner(cluster()))
+                .filter(this::isLocal)
+                .isPresent();
+        return !ownsWal && invocationLog().contains(ID_MISMATCH)
                 ? ConditionResult.met("Peers expected a different member ID.")
                 : ConditionResult.unmet("No peer expected a different member ID.");
     }

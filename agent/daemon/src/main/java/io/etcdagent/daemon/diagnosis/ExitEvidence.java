@@ -5,6 +5,8 @@ import io.etcdagent.daemon.diagnosis.InvocationLog.Stage;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.unit.UnitState;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
@@ -13,14 +15,40 @@ final class ExitEvidence {
 
     private static final Pattern CANNOT_CREATE_DATA_DIRECTORY = Pattern.compile("cannot access data directory: mkdir ");
 
+    /** A younger process may have exited between the observation of the unit and the read of its log. */
+    private static final Duration MIN_STABLE_UPTIME = Duration.ofMinutes(1);
+
     private ExitEvidence() {}
 
+    /**
+     * Returns the reason why etcd cannot have exited with an error, whatever its log says. A client can write to the
+     * log, but it cannot change what systemd has recorded.
+     */
+    static Optional<String> contradiction(Evidence evidence) {
+        UnitState unit = evidence.observation().unit().orElse(null);
+        if (unit == null || evidence.log().isPreviousRelevant()) {
+            return Optional.empty();
+        }
+        Instant stableSince = evidence.observation().observedAt().minus(MIN_STABLE_UPTIME);
+        boolean stable =
+                unit.isActive() && unit.since().filter(stableSince::isAfter).isPresent();
+        boolean terminated = evidence.unitStopped().isMet()
+                || evidence.unitKilled().isMet()
+                || Evidence.unitResult("timeout").evaluate(evidence).isMet();
+        return stable || terminated
+                ? Optional.of("etcd has not exited with an error. " + evidence.describeUnit())
+                : Optional.empty();
+    }
+
     /** Returns the log line with which etcd exited, or empty if it did not exit or the log is outdated. */
-    static Optional<String> exitLine(Evidence evidence) {
+    static Optional<LogLine> exitLine(Evidence evidence) {
         InvocationLog invocation = evidence.invocationLog();
         UnitState unit = evidence.observation().unit().orElse(null);
         boolean failed = unit != null && unit.mainPid() == 0 && unit.result().equals("exit-code");
-        return invocation.exitLine().or(() -> failed ? invocation.lastMessage() : Optional.empty());
+        return invocation
+                .exitLine()
+                .or(() -> failed ? invocation.lastMessage() : Optional.empty())
+                .filter(line -> contradiction(evidence).isEmpty());
     }
 
     static ConditionResult exitedWithError(Evidence evidence) {
@@ -44,9 +72,11 @@ final class ExitEvidence {
     }
 
     static ConditionResult cannotCreateDataDirectory(Evidence evidence) {
-        Optional<String> line = exitLine(evidence);
+        Optional<LogLine> line = exitLine(evidence);
         return line.isPresent()
-                        && CANNOT_CREATE_DATA_DIRECTORY.matcher(line.get()).find()
+                        && CANNOT_CREATE_DATA_DIRECTORY
+                                .matcher(line.get().message())
+                                .find()
                 ? DiskEvidence.directoryMissing(evidence)
                 : ConditionResult.unmet("etcd did not fail to create its data directory.");
     }

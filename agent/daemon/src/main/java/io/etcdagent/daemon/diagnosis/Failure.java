@@ -14,8 +14,9 @@ import org.jspecify.annotations.Nullable;
  * A known etcd failure and how to recognize it. The failure is diagnosed if all conditions in {@code proof} are met, or
  * if a log line matches and no precondition is unmet. Texts may contain the placeholders of {@link Evidence#expand}.
  *
- * @param logPatterns alternative patterns for etcd's log; empty if the failure is not logged
- * @param preconditions the conditions that confirm a matching line, which may be old
+ * @param logPatterns alternative patterns for the {@linkplain LogLine#message message} of a log line; empty if the failure is not logged
+ * @param preconditions the conditions that confirm a matching line, which may be old or forged. If a recovery is
+ *     recommended, they must include evidence from the disk or the cluster
  * @param proof the conditions that prove the failure without a log line; empty if a log line is required
  * @param exclusions alternative conditions under which a more specific failure is reported instead
  * @param description a one-sentence summary of the failure

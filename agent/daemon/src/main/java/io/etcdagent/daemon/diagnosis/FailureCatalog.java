@@ -180,7 +180,11 @@ final class FailureCatalog {
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
             failure(DiagnosisId.ROLLED_BACK, FATAL)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, not(Evidence::peersExpectAnotherId))
+                    .preconditions(
+                            Evidence::notServing,
+                            DiskEvidence::dataPresent,
+                            not(Evidence::peersExpectAnotherId),
+                            DiskEvidence::walEndsAtLoggedIndex)
                     .provenBy(DiskEvidence::rolledBack)
                     // After a cluster-wide loss no member can be replaced, and stopping all of them would lose the
                     // quorum.
@@ -193,7 +197,7 @@ final class FailureCatalog {
                     .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
                     .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent)
+                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walInconsistent)
                     .describe("The WAL of {member} is inconsistent: entries that it records as committed are missing.")
                     .explain("etcd checks this at startup. The cause is a lost or truncated file.")
@@ -205,9 +209,8 @@ final class FailureCatalog {
                     .logPatterns("(?:read wal|WAL) error \\(.*\\) (?:and )?cannot be repaired")
                     .logPatterns("wal: max entry size limit exceeded")
                     .logPatterns("wal: slice bounds out of range")
-                    .logPatterns("\"discovery failed\".*\"error\":\"(?:proto: |unexpected EOF)")
-                    .logPatterns("etcdmain: (?:proto: |unexpected EOF)")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent)
+                    .logPatterns("^(?:discovery failed: )?(?:proto: |unexpected EOF)")
+                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walCorrupt)
                     .describe("The WAL of {member} is corrupt.")
                     .explain("etcd can repair only a torn write at the end of the WAL.")
@@ -217,7 +220,7 @@ final class FailureCatalog {
             failure(DiagnosisId.WAL_MISSING, FATAL)
                     .logPatterns(
                             "(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent)
+                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walIncomplete)
                     .describe("A WAL segment of {member} is missing.")
                     .explain("No segment continues from the latest snapshot.")
@@ -229,7 +232,8 @@ final class FailureCatalog {
                     .logPatterns("recovering backend from snapshot error: database snapshot file path error")
                     .logPatterns("database file \\(.* index \\d+\\) does not match with snapshot \\(index \\d+\\)")
                     .logPatterns("database file \\(.*\\) of the backend is missing")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent)
+                    .preconditions(
+                            Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseBehindSnapshot)
                     .describe("The database file of {member} is missing or older than its latest snapshot.")
                     .explain("The usual causes are a power failure or a file that was removed or restored.")
                     .nextStep("Check its revision", "etcd-agentctl db meta --file {database}")
@@ -241,7 +245,7 @@ final class FailureCatalog {
                     .logPatterns("failed to (?:list data directory|create snapshot directory)")
                     .logPatterns("error listing data dir")
                     .logPatterns("create snapshot directory error")
-                    .logPatterns("directory .*,? .*does(?:n't| not) have (?:the )?expected permission.*refus")
+                    .logPatterns("directory .*does(?:n't| not) have (?:the )?expected permission.*refus")
                     .provenBy(Evidence::notServing, DiskEvidence::directoryUnreadable)
                     .unless(ExitEvidence::cannotCreateDataDirectory)
                     .describe("etcd does not have permission to read or write {data}.")
@@ -270,7 +274,7 @@ final class FailureCatalog {
                     .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
                     .logPatterns("db file is flocked by another process, or taking too long")
-                    .logPatterns("another etcd process is using \".*\" and holds the file lock")
+                    .logPatterns("another etcd process is using \"\" and holds the file lock")
                     .logPatterns("fileutil: file already locked")
                     .describe(
                             "Another process, such as a second etcd or a tool, has locked the database file of {member}.")
@@ -286,7 +290,7 @@ final class FailureCatalog {
                     .logPatterns("(?:failed to open database|cannot open database at).*(?:invalid database|version"
                             + " mismatch|checksum error|file size too small)")
                     .logPatterns("unexpected fault address 0x")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent)
+                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
                     .provenBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
                     .describe("The database file of {member} is corrupt.")
                     .nextStep(CHECK_DISK)
@@ -359,7 +363,7 @@ final class FailureCatalog {
                     .suggestStart()
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
-                    .logPatterns("couldn't find local name \\\\?\"[^\"]*\\\\?\" in the initial cluster configuration")
+                    .logPatterns("couldn't find local name \"\" in the initial cluster configuration")
                     .describe("ETCD_NAME does not appear in ETCD_INITIAL_CLUSTER.")
                     .nextStep("List the member names", "etcd-agentctl members")
                     .nextStep("Correct the settings", "{settings}")
@@ -497,10 +501,7 @@ final class FailureCatalog {
                     .explain(
                             "A member that was removed and added again has a new ID. etcd starts with the wrong ID if it uses the old data or the data of another member.")
                     .nextStep("Compare the IDs", "etcd-agentctl members; {log}")
-                    .nextStep(new NextStep(
-                                    "If the data is wrong, restore this node's data or replace the member",
-                                    "{stop}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
-                            .onlyIf(NextStep.Condition.LOSS_ACCEPTED))
+                    .nextStep(NextSteps::resolveMemberIdMismatch)
                     .build("Do not run two members on copies of the same data.", OPERATOR_DECISION),
             failure(DiagnosisId.MEMBER_NOT_STARTED, DEGRADED)
                     .logPatterns("re-configuration failed due to not enough started members")
@@ -673,7 +674,7 @@ final class FailureCatalog {
                             "If etcd was just upgraded, reinstall the previous version instead of replacing the member.")
                     .nextStep("Check the database file", "etcd-agentctl db check --file {database}")
                     .nextStep(new NextStep(
-                                    "Replace the member",
+                                    "Only if etcd crashes at every start, replace the member",
                                     "etcd-agentctl recover --override data-unusable --reason 'crash at start'")
                             .onlyIf(NextStep.Condition.LOSS_ACCEPTED))
                     .build(DO_NOT_WIPE, OPERATOR_DECISION),
@@ -698,16 +699,36 @@ final class FailureCatalog {
         return new Failure.Builder(id, severity);
     }
 
-    /** A failure whose pattern matches a log line, with the character range of the match. */
-    record LogMatch(Failure failure, int from, int to) {}
+    /** A failure whose pattern matches the message of a log line, with the matching part. */
+    record LogMatch(Failure failure, LogLine line, String match) {
 
-    static Optional<LogMatch> findLogMatch(String line) {
-        if (!line.contains(REJECTED_CLIENT)) {
-            for (Failure failure : ALL) {
+        /** Long enough to locate an end of the match in the line, which also has quoted strings and other fields. */
+        private static final int ANCHOR_LENGTH = 12;
+
+        /** Returns the line, truncated around the match. */
+        String quote() {
+            int length = Math.min(ANCHOR_LENGTH, match.length());
+            int from = Math.max(0, line.text().indexOf(match.substring(0, length)));
+            int to = line.text().indexOf(match.substring(match.length() - length), from) + length;
+            return EtcdLog.truncate(line.text(), from, Math.max(from, to));
+        }
+    }
+
+    /**
+     * Returns the first failure that the line indicates.
+     *
+     * @param inExitReport whether the line is part of the {@link InvocationLog#exitReport}, as a fatal failure requires
+     */
+    static Optional<LogMatch> findLogMatch(LogLine line, boolean inExitReport) {
+        if (line.message().startsWith(REJECTED_CLIENT)) {
+            return Optional.empty();
+        }
+        for (Failure failure : ALL) {
+            if (inExitReport || failure.severity() != FATAL) {
                 for (Pattern pattern : failure.logPatterns()) {
-                    Matcher matcher = pattern.matcher(line);
+                    Matcher matcher = pattern.matcher(line.message());
                     if (matcher.find()) {
-                        return Optional.of(new LogMatch(failure, matcher.start(), matcher.end()));
+                        return Optional.of(new LogMatch(failure, line, matcher.group()));
                     }
                 }
             }

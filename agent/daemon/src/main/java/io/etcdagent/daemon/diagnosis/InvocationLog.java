@@ -7,16 +7,18 @@ import java.time.format.DateTimeParseException;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /**
  * The log of one etcd invocation: which startup stage it reached and why it exited. The analysis depends only on etcd's
  * startup sequence (etcdmain/etcd.go and embed/etcd.go in etcd), not on specific errors. Under systemd, the default
  * logger of etcd 3.4 (capnslog) writes bare messages without a timestamp, level or package.
  */
-record InvocationLog(List<String> lines) {
+record InvocationLog(List<LogLine> lines) {
 
     /** The stages of etcd's startup, in order. */
     enum Stage {
@@ -29,21 +31,22 @@ record InvocationLog(List<String> lines) {
     }
 
     /** etcd prints these errors before it configures its logger, so they appear at any log level. */
-    private static final String PARSE_ERROR_REGEX =
-            "failed to verify flags|error verifying flags|conflicting environment variable"
-                    + "|\"level\":\"fatal\".*\"caller\":\"flags/|^flag provided but not defined|^flag needs an argument"
-                    + "|^bad flag syntax|^invalid (?:boolean )?value ";
+    private static final Pattern PARSE_ERROR = Pattern.compile(
+            "failed to verify flags|error verifying flags|conflicting environment variable|flag provided but not defined"
+                    + "|flag needs an argument|bad flag syntax|invalid (?:boolean )?value ");
 
-    private static final Pattern INVOCATION_START = Pattern.compile(
-            PARSE_ERROR_REGEX + "|\"Running: \"|(?:^|etcdmain: )etcd Version: |configuring peer listeners");
-    private static final Pattern DATA_LOADING = Pattern.compile("starting an etcd server|(?:^|embed: )name = ");
-    private static final Pattern SERVER_START =
-            Pattern.compile("starting etcd server|(?:^|etcdserver: )starting server\\.\\.\\.");
+    private static final Pattern FLAG_PARSER_EXIT =
+            Pattern.compile("\\{\"level\":\"fatal\",(?:\"ts\":\"[^\"]*\",)?\"caller\":\"flags/");
 
-    private static final String CRASH_REGEX = "^panic: |^fatal error: |^\\{\"level\":\"panic\"";
-    private static final Pattern CRASH = Pattern.compile(CRASH_REGEX);
-    private static final Pattern EXIT = Pattern.compile(PARSE_ERROR_REGEX + "|" + CRASH_REGEX
-            + "|^(?:\\S+ \\S+ )?C \\| |^\\{\"level\":\"fatal\"|^\\S+ (?:fatal|panic) ");
+    private static final Pattern FIRST_MESSAGE = Pattern.compile("Running: |etcd Version: |configuring peer listeners");
+    private static final Pattern DATA_LOADING = Pattern.compile("starting an etcd server|name = ");
+    private static final Pattern SERVER_START = Pattern.compile("starting etcd server|starting server\\.\\.\\.");
+
+    private static final String PANIC_PREFIX = "panic: ";
+
+    /** Applies to the text of a line. For a memory fault, the line before "fatal error" has the cause. */
+    private static final Pattern CRASH =
+            Pattern.compile(PANIC_PREFIX + "|fatal error: (?!fault$)|unexpected fault address |\\{\"level\":\"panic\"");
 
     /** Matches the formats of etcd's loggers: zap JSON, zap console and capnslog. */
     private static final Pattern ETCD_LOG_LINE =
@@ -55,11 +58,11 @@ record InvocationLog(List<String> lines) {
     /** Longer output is assumed to be the tail of etcd's log rather than an error from a wrapper. */
     private static final int MAX_WRAPPER_LINES = 10;
 
-    private static final Pattern MEMBERSHIP_CHANGE = Pattern.compile(
-            "\"msg\":\"(?:added|removed|updated) member\"|(?:^|membership: )(?:added|removed|updated) member ");
+    private static final Pattern MEMBERSHIP_CHANGE = Pattern.compile("(?:added|removed|updated) member(?: |$)");
 
     /** A peer may notify etcd of its removal before etcd applies the change. */
-    private static final Pattern REMOVED = Pattern.compile("has been permanently removed from the cluster");
+    private static final Pattern REMOVED =
+            Pattern.compile("(?:server error: )?the member has been permanently removed from the cluster");
 
     /** Matches only zap timestamps, because capnslog omits the time zone. */
     private static final Pattern TIMESTAMP = Pattern.compile("^\\{\"level\":\"\\w+\",\"ts\":\"([^\"]+)\"");
@@ -68,8 +71,27 @@ record InvocationLog(List<String> lines) {
             DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss[.SSSSSS][.SSS]XX", Locale.ROOT);
 
     /** Extracts the latest invocation from lines that may span several invocations. */
-    static InvocationLog fromLatest(List<String> lines) {
-        return new InvocationLog(lines.subList(Math.max(0, lastIndexOf(INVOCATION_START, lines)), lines.size()));
+    static InvocationLog fromLatest(List<LogLine> lines) {
+        int start = lastIndexOf(InvocationLog::isInvocationStart, lines);
+        return new InvocationLog(lines.subList(Math.max(0, start), lines.size()));
+    }
+
+    private static boolean isInvocationStart(LogLine line) {
+        return line.startsWith(FIRST_MESSAGE)
+                || line.startsWith(PARSE_ERROR)
+                || FLAG_PARSER_EXIT.matcher(line.text()).lookingAt();
+    }
+
+    private static boolean isCrash(LogLine line) {
+        return CRASH.matcher(line.text()).lookingAt();
+    }
+
+    private static boolean isExit(LogLine line) {
+        return line.fatal() || isCrash(line) || line.startsWith(PARSE_ERROR);
+    }
+
+    private static boolean hasLogLevel(LogLine line) {
+        return ETCD_LOG_LINE.matcher(line.text()).lookingAt();
     }
 
     Stage stage() {
@@ -82,45 +104,71 @@ record InvocationLog(List<String> lines) {
         // If etcd logged nothing, a wrapper or the dynamic loader has failed.
         boolean neverRan = lastMessage().isPresent()
                 && lines.size() <= MAX_WRAPPER_LINES
-                && !contains(ETCD_LOG_LINE)
-                && !hasCrashed()
-                && !EtcdLog.hasStackTrace(lines);
-        return neverRan || contains(INVOCATION_START) ? Stage.CONFIGURING : Stage.UNKNOWN;
+                && lines.stream().noneMatch(line -> hasLogLevel(line) || EtcdLog.isStackTrace(line))
+                && !hasCrashed();
+        return neverRan || lines.stream().anyMatch(InvocationLog::isInvocationStart)
+                ? Stage.CONFIGURING
+                : Stage.UNKNOWN;
     }
 
-    /** Returns the first fatal error. */
-    Optional<String> exitLine() {
-        return lines.stream().filter(line -> EXIT.matcher(line).find()).findFirst();
+    /** Returns the last fatal error. etcd has survived any earlier one, which must therefore be forged. */
+    Optional<LogLine> exitLine() {
+        int last = lastIndexOf(InvocationLog::isExit, lines);
+        if (last < 0) {
+            return Optional.empty();
+        }
+        // etcd logs a panic, with more details, before the Go runtime prints it.
+        int previous = lastIndexOf(InvocationLog::isExit, lines.subList(0, last));
+        String panicValue = lines.get(last).message().replace(" [recovered]", "");
+        boolean repeated = previous >= 0
+                && panicValue.startsWith(PANIC_PREFIX)
+                && (PANIC_PREFIX + lines.get(previous).message()).startsWith(panicValue);
+        return Optional.of(lines.get(repeated ? previous : last));
     }
 
     /** Returns the last line if it has no log level and therefore may be an error. */
-    Optional<String> lastMessage() {
+    Optional<LogLine> lastMessage() {
+        return lastLine().filter(line -> !hasLogLevel(line));
+    }
+
+    private Optional<LogLine> lastLine() {
         return lines.stream()
-                .filter(line -> !line.isBlank() && !SYSTEMD_LINE.matcher(line).find())
-                .reduce((first, second) -> second)
-                .filter(line -> !ETCD_LOG_LINE.matcher(line).find());
+                .filter(line -> !line.text().isBlank()
+                        && !SYSTEMD_LINE.matcher(line.text()).lookingAt())
+                .reduce((first, second) -> second);
+    }
+
+    /** Returns the lines that can tell why etcd exited. No other line is evidence of a fatal failure. */
+    List<LogLine> exitReport() {
+        Optional<LogLine> exitLine = exitLine();
+        return Stream.of(
+                        lines.stream().filter(line -> line.startsWith(REMOVED)).findFirst(),
+                        exitLine.isPresent() ? lastMessage() : lastLine(),
+                        exitLine)
+                .flatMap(Optional::stream)
+                .toList();
     }
 
     /** Returns whether etcd panicked, as opposed to exiting with an error. */
     boolean hasCrashed() {
-        return contains(CRASH);
+        int last = lastIndexOf(InvocationLog::isExit, lines);
+        return last >= 0 && isCrash(lines.get(last));
     }
 
     /** Returns the lines after the last membership change. Earlier lines may refer to a removed member. */
-    List<String> linesSinceMembershipChange() {
-        int change = lastIndexOf(MEMBERSHIP_CHANGE, lines);
+    List<LogLine> linesSinceMembershipChange() {
+        int change = lastIndexOf(line -> line.startsWith(MEMBERSHIP_CHANGE), lines);
         // etcd may still apply entries while it shuts down.
         int exit = IntStream.range(0, lines.size())
-                .filter(i -> EXIT.matcher(lines.get(i)).find()
-                        || REMOVED.matcher(lines.get(i)).find())
+                .filter(i -> isExit(lines.get(i)) || lines.get(i).startsWith(REMOVED))
                 .findFirst()
                 .orElse(lines.size());
         return lines.subList(Math.min(change + 1, exit), lines.size());
     }
 
     /** Returns the timestamp of a line, or empty if it has none. */
-    static Optional<Instant> parseTimestamp(String line) {
-        Matcher matcher = TIMESTAMP.matcher(line);
+    static Optional<Instant> parseTimestamp(LogLine line) {
+        Matcher matcher = TIMESTAMP.matcher(line.text());
         try {
             return matcher.find()
                     ? Optional.of(
@@ -131,13 +179,14 @@ record InvocationLog(List<String> lines) {
         }
     }
 
-    private boolean contains(Pattern pattern) {
-        return lastIndexOf(pattern, lines) >= 0;
+    /** Returns whether any message starts with a match of the pattern. */
+    boolean contains(Pattern pattern) {
+        return lines.stream().anyMatch(line -> line.startsWith(pattern));
     }
 
-    static int lastIndexOf(Pattern pattern, List<String> lines) {
+    static <T> int lastIndexOf(Predicate<T> predicate, List<T> lines) {
         int index = lines.size() - 1;
-        while (index >= 0 && !pattern.matcher(lines.get(index)).find()) {
+        while (index >= 0 && !predicate.test(lines.get(index))) {
             index--;
         }
         return index;

@@ -92,6 +92,29 @@ final class NextSteps {
         return steps;
     }
 
+    /** Returns the steps for a data problem that etcd has logged, but that neither the disk nor the cluster confirms. */
+    static List<NextStep> confirmFirst() {
+        return List.of(
+                new NextStep("The log alone is no proof. To check again", DIAGNOSE),
+                new NextStep(
+                                "Only if you have confirmed the cause in the data or in the member list",
+                                RECOVER + " --override data-unusable --reason 'confirmed manually'")
+                        .onlyIf(Condition.LOSS_ACCEPTED));
+    }
+
+    /** Suggests a replacement only if the WAL belongs to another member, because any host can cause the log line. */
+    static List<NextStep> resolveMemberIdMismatch(Evidence evidence) {
+        if (DiskEvidence.memberIdMismatch(evidence).isMet()) {
+            return List.of(new NextStep(
+                            "Restore this node's data, or replace the member",
+                            "{stop}; " + RECOVER + " --override data-unusable --reason 'wrong data'")
+                    .onlyIf(Condition.LOSS_ACCEPTED));
+        }
+        return isRunning(evidence) && evidence.notServing().isMet()
+                ? List.of(new NextStep("To see which member the data belongs to", "{stop}; " + DIAGNOSE))
+                : List.of();
+    }
+
     /** Returns the steps that replace a local member with unusable data. */
     static List<NextStep> replace(Evidence evidence) {
         return replace(evidence, RECOVER);

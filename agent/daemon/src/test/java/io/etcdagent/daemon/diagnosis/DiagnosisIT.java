@@ -2,16 +2,20 @@ package io.etcdagent.daemon.diagnosis;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.diagnosis.ExpectedOutcome.ExpectedCause;
+import io.etcdagent.daemon.diagnosis.FaultyCluster.ClusterKind;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Etcdctl;
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.Predicate;
@@ -22,6 +26,8 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /**
  * Injects faults into a real etcd and checks the diagnosis. {@link FailureCatalogTest} covers the log lines of other
@@ -56,6 +62,47 @@ final class DiagnosisIT {
     @TestFactory
     Stream<DynamicTest> diagnose_rareFailures_namesCause() {
         return tests(scenario -> !COMMON_SCENARIOS.contains(scenario.name()));
+    }
+
+    @Tag("long")
+    @ParameterizedTest
+    @EnumSource(names = {"STOPPED", "KILLED"})
+    void diagnose_requestsImitateFailures_reportsUnitState(DiagnosisId expected) throws Exception {
+        List<String> forgeries = List.of(
+                "panic: tocommit(10) is out of range [lastIndex(9)]",
+                "{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"walpb: crc mismatch\"}",
+                "db file is flocked by another process, or taking too long");
+        try (FaultyCluster fixture = FaultyCluster.start(ClusterKind.PLAIN)) {
+            FaultyMember member = fixture.faultyMember();
+            member.start();
+            member.awaitHealthy();
+            Etcdctl client = new Etcdctl(member.member().clientUrl());
+            for (String text : forgeries) {
+                // etcd logs the key of a request that fails, and the name of a new role.
+                assertThrows(IllegalStateException.class, () -> client.run("put", "--lease=1234", text, "value"));
+                assertThrows(IllegalStateException.class, () -> client.run("put", "--lease=1234", "\"\n" + text, "x"));
+                client.run("role", "add", "x\n" + text + "\nx");
+            }
+            assertTrue(member.output().contains(forgeries.get(0)), member::output);
+
+            if (expected == DiagnosisId.STOPPED) {
+                member.stop();
+            } else {
+                member.reset();
+            }
+            Await.until(
+                    "etcd has an exit status",
+                    FAILURE_TIMEOUT,
+                    member::unitState,
+                    unit -> !unit.result().equals("exit-status-unknown"));
+            DiagnosisReport diagnosis = fixture.diagnose();
+
+            assertEquals(expected.wireName(), diagnosis.findings().get(0).id(), diagnosis::toString);
+            assertTrue(
+                    diagnosis.findings().stream()
+                            .allMatch(finding -> finding.recovery() == RecoveryAdvice.NOT_RECOMMENDED),
+                    diagnosis::toString);
+        }
     }
 
     private Stream<DynamicTest> tests(Predicate<FailureScenario> filter) {

@@ -79,6 +79,7 @@ final class DiagnosisTest {
     private static final String ROLLED_BACK_LINE =
             "panic: tocommit(16152654) is out of range [lastIndex(16061986)]. Was the"
                     + " raft log corrupted, truncated, or lost?";
+    private static final long ROLLED_BACK_INDEX = 16_061_986;
     private static final String WIPED_LINE =
             "panic: tocommit(61) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?";
     private static final String REMOVED_LINE =
@@ -145,12 +146,21 @@ final class DiagnosisTest {
     void diagnose_rollbackPanic_recommendsRecovery() {
         FindingView cause = assertRecoverable(
                 List.of(ROLLED_BACK, SLOW_DISK),
-                crashLooping(3, 2).withLog(SLOW_LINE, ROLLED_BACK_LINE, "goroutine 1 [running]:"));
+                crashLooping(3, 2)
+                        .walEndingAt(ROLLED_BACK_INDEX)
+                        .withLog(SLOW_LINE, ROLLED_BACK_LINE, "goroutine 1 [running]:"));
 
         assertEquals(ROLLED_BACK_LINE, cause.evidence());
         assertTrue(cause.diagnosis().contains("m1 (8000000000000001)"), cause.diagnosis());
         assertTrue(cause.nextSteps().toString().contains("etcd-agentctl recover"), cause::toString);
         assertTrue(cause.avoid().contains("--force-new-cluster"), cause.avoid());
+    }
+
+    @Test
+    void diagnose_rollbackPanicButCompleteWal_isRuledOut() {
+        EvidenceFixture fixture = crashLooping(3, 2).walEndingAt(16_152_654).withLog(ROLLED_BACK_LINE);
+
+        assertRuledOut(List.of(ROLLED_BACK), "ends at index 16152654", assertFindings(List.of(UNKNOWN_ERROR), fixture));
     }
 
     /** etcd logs nothing if systemd cannot set up its process, so the diagnosis relies on the exit status. */
@@ -181,16 +191,16 @@ final class DiagnosisTest {
                 List.of(panic), assertFindings(List.of(UNKNOWN_ERROR), fixture).logTail());
         assertFindings(
                 List.of(PORT_IN_USE),
-                crashLooping(3, 1).withLog("listen tcp 10.0.0.1:2380: bind: address already in use", panic));
+                crashLooping(3, 1).withLog("panic: listen tcp 10.0.0.1:2380: bind: address already in use"));
     }
 
     @Test
     void diagnose_healthyMember_rulesOutOldLogLines() {
-        DiagnosisReport diagnosis = assertFindings(
-                List.of(), healthy().withLog(ROLLED_BACK_LINE, SLOW_LINE, BOOTSTRAPPED_LINE, TIMED_OUT_LINE));
+        DiagnosisReport diagnosis =
+                assertFindings(List.of(), healthy().withLog(SLOW_LINE, BOOTSTRAPPED_LINE, TIMED_OUT_LINE));
 
         assertTrue(diagnosis.healthy());
-        assertRuledOut(List.of(WIPED, ROLLED_BACK, NO_QUORUM, SLOW_DISK), "serves linearizable reads", diagnosis);
+        assertRuledOut(List.of(WIPED, NO_QUORUM, SLOW_DISK), "serves linearizable reads", diagnosis);
     }
 
     @Test
@@ -201,8 +211,12 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_emptyWal_isWipedOnlyWithoutSnapshot() {
-        DiskEvidence freshWal = disk(DirectoryState.NOT_EMPTY, 1, OptionalLong.empty(), 50_000_000_000L);
-        assertRecoverable(List.of(WIPED), crashLooping(3, 2).disk(freshWal).withLog(WIPED_LINE));
+        assertRecoverable(List.of(WIPED), crashLooping(3, 2).walEndingAt(0).withLog(WIPED_LINE));
+        DiskEvidence unreadWal = disk(DirectoryState.NOT_EMPTY, 1, OptionalLong.empty(), 50_000_000_000L);
+        assertFindings(
+                List.of(WIPED),
+                RecoveryAdvice.OPERATOR_DECISION,
+                crashLooping(3, 2).disk(unreadWal).withLog(WIPED_LINE));
 
         DiagnosisReport diagnosis =
                 assertFindings(List.of(UNKNOWN_ERROR), crashLooping(3, 2).withLog(WIPED_LINE));
@@ -569,6 +583,7 @@ final class DiagnosisTest {
                 List.of(ROLLED_BACK, NO_QUORUM),
                 crashLooping(3, 2)
                         .cluster(cluster -> cluster.unreachable(2).readFails(3))
+                        .walEndingAt(ROLLED_BACK_INDEX)
                         .withLog(ROLLED_BACK_LINE));
 
         assertInOrder(
@@ -578,7 +593,8 @@ final class DiagnosisTest {
     @Test
     void nextSteps_singleMember_suggestBackupRestore() {
         FindingView cause = cause(assertFindings(
-                List.of(ROLLED_BACK, NO_QUORUM), crashLooping(1, 2).withLog(ROLLED_BACK_LINE)));
+                List.of(ROLLED_BACK, NO_QUORUM),
+                crashLooping(1, 2).walEndingAt(ROLLED_BACK_INDEX).withLog(ROLLED_BACK_LINE)));
 
         assertTrue(cause.nextSteps().toString().contains("etcd-agentctl rebuild --backup"), cause::toString);
     }
@@ -696,7 +712,7 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_hostileLogLine_isSanitizedAndTruncated() {
-        String hostileLine = "\u001b[2J\u202e\ud83d\ude00" + "x".repeat(3000) + ROLLED_BACK_LINE + "y".repeat(3000);
+        String hostileLine = "\u001b[2J\u202e\ud83d\ude00" + "x".repeat(800) + ROLLED_BACK_LINE + "y".repeat(800);
 
         DiagnosisReport diagnosis =
                 assertFindings(List.of(ROLLED_BACK), crashLooping(3, 2).withLog(hostileLine));

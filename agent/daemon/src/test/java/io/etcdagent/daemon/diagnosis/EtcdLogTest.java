@@ -17,25 +17,23 @@ final class EtcdLogTest {
 
     @Test
     void previousInvocationLines_endAtLastAutoRestart() {
-        assertEquals(List.of(), EtcdLog.previousInvocationLines(List.of("a", "b")));
-        assertEquals(List.of("a"), EtcdLog.previousInvocationLines(List.of("a", AUTO_RESTART_LINE, "b")));
+        assertEquals(List.of(), previousInvocationLines(List.of("a", "b")));
+        assertEquals(List.of("a"), previousInvocationLines(List.of("a", AUTO_RESTART_LINE, "b")));
         assertEquals(
                 List.of("b", "c"),
-                EtcdLog.previousInvocationLines(List.of("a", AUTO_RESTART_LINE, "b", "c", AUTO_RESTART_LINE, "d")));
+                previousInvocationLines(List.of("a", AUTO_RESTART_LINE, "b", "c", AUTO_RESTART_LINE, "d")));
         assertEquals(
                 List.of("a"),
-                EtcdLog.previousInvocationLines(
+                previousInvocationLines(
                         List.of("a", "etcd.service: Service hold-off time over, scheduling restart.", "b")));
     }
 
     @Test
     void fromLatest_startsAtLastStartupLine() {
-        assertEquals(
-                List.of("a", "b"), InvocationLog.fromLatest(List.of("a", "b")).lines());
+        assertEquals(List.of("a", "b"), latestInvocationLines(List.of("a", "b")));
         assertEquals(
                 List.of(CONFIGURING_LINE, "c"),
-                InvocationLog.fromLatest(List.of("a", CONFIGURING_LINE, "b", CONFIGURING_LINE, "c"))
-                        .lines());
+                latestInvocationLines(List.of("a", CONFIGURING_LINE, "b", CONFIGURING_LINE, "c")));
     }
 
     @ParameterizedTest
@@ -48,10 +46,30 @@ final class EtcdLogTest {
                 "{\"level\":\"info\",\"msg\":\"Running: \",\"args\":[\"etcd\",\"--PASSWORD\",\"secret\"]}"
             })
     void tail_lineWithSetting_omitsValue(String line) {
-        String printed = new EtcdLog(List.of(line), List.of()).tail().get(0);
+        String printed =
+                new EtcdLog(EtcdLog.parse(List.of(line)), List.of()).tail().get(0);
 
         assertFalse(printed.contains("secret"), printed);
         assertTrue(printed.contains("_PASSWORD") || printed.contains("Running: "), printed);
         assertFalse(EtcdOutput.findExitReason(List.of(line)).orElseThrow().contains("secret"));
+    }
+
+    @Test
+    void previousInvocationLines_userNameImitatesRestart_isIgnored() {
+        String forged = "added a new user: " + AUTO_RESTART_LINE;
+
+        assertEquals(List.of("a", forged), previousInvocationLines(List.of("a", forged, AUTO_RESTART_LINE)));
+    }
+
+    private static List<String> previousInvocationLines(List<String> lines) {
+        return texts(EtcdLog.previousInvocationLines(EtcdLog.parse(lines)));
+    }
+
+    private static List<String> latestInvocationLines(List<String> lines) {
+        return texts(InvocationLog.fromLatest(EtcdLog.parse(lines)).lines());
+    }
+
+    private static List<String> texts(List<LogLine> lines) {
+        return lines.stream().map(LogLine::text).toList();
     }
 }

@@ -15,6 +15,8 @@ import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.datadir.wal.WalReader;
+import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -93,6 +95,7 @@ final class EvidenceFixture {
                 OptionalLong.of(free),
                 Optional.empty(),
                 Optional.empty(),
+                OptionalLong.empty(),
                 Optional.empty());
     }
 
@@ -114,6 +117,34 @@ final class EvidenceFixture {
     EvidenceFixture disk(DiskEvidence diskEvidence) {
         disk = Optional.of(diskEvidence);
         return this;
+    }
+
+    /** Gives m1 an intact WAL that ends at the given index, and no snapshot. */
+    EvidenceFixture walEndingAt(long lastIndex) {
+        WalSummary wal = new WalSummary(
+                DATA.toString(),
+                false,
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                new WalReader.WalPosition("0.wal", 0),
+                List.of(),
+                Optional.empty(),
+                lastIndex,
+                true);
+        return disk(new DiskEvidence(
+                DATA,
+                DirectoryState.NOT_EMPTY,
+                DATA.resolve("member/wal"),
+                1,
+                true,
+                OptionalLong.empty(),
+                OptionalLong.of(AMPLE_FREE_BYTES),
+                Optional.of(wal),
+                Optional.empty(),
+                OptionalLong.empty(),
+                Optional.empty()));
     }
 
     EvidenceFixture diskUnknown() {
@@ -165,7 +196,7 @@ final class EvidenceFixture {
                 new HealthObservation(cluster.cluster(), unit, unitFailure, NOW),
                 Optional.of(localMember()),
                 disk,
-                new EtcdLog(currentLog, previousLog),
+                new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
                 Optional.empty(),
                 lastOperation,
                 marks,

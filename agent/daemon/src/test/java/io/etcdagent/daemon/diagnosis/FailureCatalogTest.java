@@ -76,7 +76,7 @@ final class FailureCatalogTest {
     }
 
     private static Optional<String> findFailureId(String line) {
-        return FailureCatalog.findLogMatch(line)
+        return FailureCatalog.findLogMatch(LogLine.parse(line), true)
                 .map(match -> match.failure().id().wireName());
     }
 

@@ -121,6 +121,11 @@ public final class MvccStore {
         return parseString(readBucket("cluster").get("clusterVersion"));
     }
 
+    /** Returns the index of the last applied raft entry, or empty if the file records none. */
+    public OptionalLong consistentIndex() throws IOException, CorruptionException {
+        return parseLong(readBucket("meta").get("consistent_index"));
+    }
+
     public Info info() throws IOException, CorruptionException {
         BoltFile.Meta meta = file.meta();
         Map<String, ByteString> values = readBucket("meta");
@@ -136,7 +141,7 @@ public final class MvccStore {
                 file.length(),
                 meta.pageSize(),
                 meta.highWaterMark() * meta.pageSize(),
-                parseLong(values.get("consistent_index")),
+                consistentIndex(),
                 parseLong(values.get("term")),
                 latestRevision(compaction),
                 compaction.revision(),
