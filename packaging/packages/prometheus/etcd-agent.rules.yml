@@ -62,7 +62,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "At least one agent reports that etcd cluster {{ $labels.cluster_id }} has no quorum"
-          description: "No voter serves linearizable reads. Either the cluster cannot accept writes, or the reporting node is partitioned from it."
+          description: "No voter can serve linearizable reads. Either the cluster cannot accept writes, or the reporting node is partitioned from it."
           command: "etcd-agentctl health; on a node whose etcd is down: etcd-agentctl diagnose"
 
       - alert: EtcdClusterDegraded
@@ -84,7 +84,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The etcd member on {{ $labels.instance }} is unavailable"
-          description: "The member is down, was removed, has the wrong data, or fails linearizable reads. It was not stopped for maintenance."
+          description: "The member is down, was removed, has the wrong data, or cannot serve linearizable reads. It was not stopped for maintenance."
           command: "etcd-agentctl health; etcd-agentctl diagnose"
 
       - alert: EtcdMemberUnhealthy
@@ -95,7 +95,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "At least one agent reports etcd member {{ $labels.member }} ({{ $labels.member_id }}) as unhealthy"
-          description: "The member is unreachable or fails linearizable reads, and is not under maintenance. The cluster's fault tolerance is reduced."
+          description: "The member is unreachable or cannot serve linearizable reads, and is not under maintenance. The cluster's fault tolerance is reduced."
           command: "etcd-agentctl members; on its node: etcd-agentctl diagnose"
 
       - alert: EtcdMemberRolledBack

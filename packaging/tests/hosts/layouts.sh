@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Host scenarios that recover a member on each way of setting up etcd's unit and disks. Sourced after scenarios.sh, whose
+# Host scenarios that recover a member with each layout of etcd's unit and disks. Sourced after scenarios.sh, whose
 # conventions apply. Each scenario switches one follower to its layout.
 # shellcheck disable=SC2016,SC2034,SC2154 # variables expand on the test host, or are shared with test.sh
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Host scenarios that add, remove, replace and move members. Sourced after scenarios.sh, whose conventions apply. The
-# first scenario can start with one member. Each ends with three, on other hosts than it started with.
+# first scenario can start with one member. Each ends with three members, possibly on different hosts.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
 scenario_grow_and_shrink() {
@@ -25,7 +25,7 @@ scenario_replace_dead_host() {
     dead=$(first_follower)
     expected_down=("$dead")
     assert create_spare_host && host_destroy "$dead" || return 1
-    # A lost host cannot be told from a partitioned one, so the operator has to confirm the loss.
+    # A lost host cannot be distinguished from a partitioned one, so the operator has to confirm the loss.
     assert exits_with 3 ctl "$spare" join "$(client_url "$(leader_host)")" --replace "$dead" --yes && assert output_contains '--override host-lost' &&
         assert join_cluster "$spare" "$dead" --override host-lost --reason 'host destroyed'
 }
@@ -94,7 +94,7 @@ forget_member() {
         fail "expected the members ${others[*]}: $(member_list)"
 }
 
-# Checks that etcd does not start on a host that has left, neither by hand nor at boot.
+# Checks that etcd does not start on a host that has left, either manually or at boot.
 stays_out_of_service() {
     assert on_host "$1" test ! -e "$(data_directory)/member" && assert exits_with 3 on_host "$1" systemctl is-active etcd || return 1
     on_host_quietly "$1" systemctl start etcd

@@ -2,9 +2,9 @@
 # Host scenarios that cut the power in every phase of an operation. Sourced after scenarios.sh, whose conventions apply.
 #
 # The agent blocks at each cut point that it reaches for the first time: when a phase has done its work but the next
-# checkpoint is not yet written, and after each move of etcd's data. The host is then killed and booted. The operation is
-# repeated until it succeeds without a cut, so the points need not be listed here. The page cache survives, so a missing
-# fsync is not detected.
+# checkpoint is not yet written, and after each move of etcd's data. The host is then killed and booted. The operation
+# is repeated until it succeeds without a power cut, so the cut points need not be listed here. The page cache survives,
+# so a missing fsync is not detected.
 # shellcheck disable=SC2034,SC2046,SC2154 # variables are shared with test.sh; lease lists are split intentionally
 
 scenario_power_cuts_during_recover() {
@@ -99,7 +99,8 @@ was_cut_after_move() { grep -q 'after the move' "$(host_root "$cut_host")$cut_po
 cut_points_file=/var/lib/etcd-agent/cut-points
 cut_points_drop_in=/etc/systemd/system/etcd-agent.service.d/cut-points.conf
 
-# At boot, the agent starts only after etcd has started or failed, so it cannot prevent a harmful start by being faster.
+# At boot, the agent starts only after etcd has started or failed, so that it cannot hide an unsafe start by winning a
+# race.
 install_cut_points() {
     local directory
     directory=$(host_root "$1")

@@ -1380,7 +1380,7 @@ components:
           description: The soft gates to override. Requires a reason.
           items: { type: string, examples: [no-alarm, no-learner-joining, caught-up, stable-quorum, settled] }
         keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm, the number of past revisions to keep. Defaults to 0." }
-        cluster: { type: string, maxLength: 500, description: "Required for rebuild. The cluster name as reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default. For join, the targetCluster of a dry run: the join is refused if the endpoint leads to another cluster." }
+        cluster: { type: string, maxLength: 500, description: "Required for rebuild. The cluster name as reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default. For join, the targetCluster of a dry run: the join is refused if the endpoint belongs to another cluster." }
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }

@@ -19,7 +19,7 @@ public record FailureTolerance(int members, int voters, int healthyVoters) {
     /** Returns a sentence such as "The cluster can lose 1 member (3 of 3 voters healthy)." */
     public String describe() {
         String tolerance = switch (members) {
-            case 0 -> "cannot lose any member";
+            case 0 -> "cannot tolerate a member failure";
             case 1 -> "can lose 1 member";
             default -> "can lose " + members + " members";
         };

@@ -30,7 +30,7 @@ public record NextStep(
     public enum Condition implements WireEnum {
         /** The host of a member that does not respond is permanently lost. */
         HOST_LOST,
-        /** Too few voters can be started with their data to restore the quorum. */
+        /** The voters that still have their data cannot form a quorum. */
         QUORUM_LOST,
         /** The operator accepts that acknowledged writes are lost. */
         LOSS_ACCEPTED,
@@ -42,7 +42,7 @@ public record NextStep(
     public enum Scope implements WireEnum {
         /** Each of the named hosts. */
         NAMED,
-        /** Each host of the cluster except the local one. */
+        /** Each host in the cluster except the local one. */
         OTHER_HOSTS,
         /** Any one host whose member is healthy. */
         HEALTHY_HOST,
@@ -67,8 +67,8 @@ public record NextStep(
                     last < 1
                             ? String.join("", names)
                             : String.join(", ", names.subList(0, last)) + " and " + names.get(last);
-                case OTHER_HOSTS -> "each other host";
-                case HEALTHY_HOST -> "a healthy host of the cluster";
+                case OTHER_HOSTS -> "each of the other hosts";
+                case HEALTHY_HOST -> "any host with a healthy member";
                 case LATEST_DATA -> "the host with the latest data";
                 case NEW_HOST -> "the new host";
             };

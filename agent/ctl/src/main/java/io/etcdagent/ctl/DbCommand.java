@@ -334,7 +334,7 @@ final class DbCommand {
                             + (result.corruptionCount() == 1 ? " error)." : " errors).")
                             + " Do not start etcd with this file or restore from it.")
                     .withDetails(formatCorruptions(result.corruptions(), result.corruptionCount()))
-                    .withDetail("The readable part has " + pages)
+                    .withDetail("The readable part contains " + pages)
                     .withNext("If this is a member's database file", "etcd-agentctl recover --dry-run")
                     .withNext("If this is a copy or a snapshot, save a new one", "etcd-agentctl snapshot FILE");
             return NoticeLayout.format(notice, Color.RED);

@@ -210,7 +210,7 @@ public final class Main {
     private static Duration parseDuration(String text) {
         Matcher matcher = DURATION.matcher(text);
         if (!matcher.matches()) {
-            throw new TypeConversionException("'" + text + "' is not a duration such as 5s, 500ms or 2m");
+            throw new TypeConversionException("expected a duration such as 500ms, 5s or 2m, but was '" + text + "'");
         }
         double millisPerUnit = switch (matcher.group(2)) {
             case "ms" -> 1;

@@ -65,7 +65,7 @@ final class MembershipCommands {
                 "Run this on any other host. Also deletes the member's disruption record, so that other members can"
                         + " be restarted again. To remove a running member, run 'etcd-agentctl leave' on its"
                         + " host.",
-                "Refused if the member responds. A host that is powered off cannot be distinguished from a network"
+                "Refused if the member is responding. A host that is powered off cannot be distinguished from a network"
                         + " partition, so you must confirm its loss with --override host-lost.",
                 "Gates that can be overridden: host-lost."
             },
@@ -93,9 +93,8 @@ final class MembershipCommands {
             name = "update-peer-url",
             description = {
                 "Apply a changed peer address and restart the member",
-                "First update the address in etcd's settings and peer certificate." + " This command then copies"
-                        + " initial-advertise-peer-urls to the member list and restarts etcd. The member may be"
-                        + " running, stopped or cut off from its peers.",
+                "First update the address in etcd's settings and peer certificate. This command then copies"
+                        + " initial-advertise-peer-urls to the member list and restarts etcd. The member may be running, stopped or partitioned from its peers.",
                 "The update needs a quorum, so change one host at a time. In a cluster of one or two members, use"
                         + " --allow-outage.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum,"

@@ -77,8 +77,7 @@ final class OperationCommands {
             description = {
                 "Restart the local member, or reboot its host",
                 "Waits for the restart lock, checks the gates, transfers leadership, restarts"
-                        + " etcd, and waits until the member is healthy. Meanwhile, 'etcd-agentctl health' shows the reason on all"
-                        + " nodes. Ctrl-C does not stop the restart; use 'cancel'.",
+                        + " etcd, and waits until the member is healthy. During the restart, 'etcd-agentctl health' shows the reason on all nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
                         + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
@@ -258,7 +257,7 @@ final class OperationCommands {
             name = "defragment",
             description = {
                 "Shrink the database file by releasing unused space",
-                "The member does not respond while etcd rewrites the file, so the same lock and gates apply as for a"
+                "The member is unresponsive while etcd rewrites the file, so the same lock and gates apply as for a"
                         + " restart. To see how much space is unused, compare DB SIZE and IN USE in 'etcd-agentctl members'.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
             },
@@ -303,7 +302,7 @@ final class OperationCommands {
                 "The new member copies its data from the other members, and the old data is kept. This also works on"
                         + " a new host whose etcd has the name and peer URL of the lost member. To check whether"
                         + " recovery is needed, run 'etcd-agentctl diagnose'.",
-                "The old member is removed permanently. Refused while the local member responds (run 'stop' first),"
+                "The old member is removed permanently. Refused while the local member is responding (run 'stop' first),"
                         + " while another member is unhealthy, or without quorum (see 'rebuild'). If"
                         + " the member was stopped for maintenance, the recovery also ends the maintenance.",
                 "Gates that can be overridden: data-unusable, no-alarm, settled."

@@ -189,7 +189,7 @@ final class RolloutCommands {
 
     @Command(
             name = "pause",
-            description = "Pause the rollout once the current member is back up",
+            description = "Pause the rollout after the current member has finished",
             footer = "  etcd-agentctl rollout pause --reason 'disk alert on etcd-2'")
     static final class RolloutPauseCommand extends RolloutChangeCommand {
 
@@ -213,7 +213,7 @@ final class RolloutCommands {
 
     @Command(
             name = "abort",
-            description = "Abort the rollout once the current member is back up",
+            description = "Abort the rollout after the current member has finished",
             footer = "  etcd-agentctl rollout abort --reason 'wrong certificates'")
     static final class RolloutAbortCommand extends RolloutChangeCommand {
 

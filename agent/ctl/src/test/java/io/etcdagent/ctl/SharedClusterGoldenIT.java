@@ -107,7 +107,7 @@ final class SharedClusterGoldenIT {
         cluster.await(otherFollower, waiter);
         faultPoints.releaseUntil("etcd-start.after");
         faultPoints.awaitReached();
-        cluster.comment("etcd-2 has been stopped by now.");
+        cluster.comment("etcd-2 has already been stopped.");
         cluster.run(follower, "cancel " + latestOperationId(follower));
         faultPoints.disarm();
         holder.awaitExit();

@@ -144,7 +144,7 @@ final class SingleMemberGoldenIT {
                     TIMEOUT,
                     () -> Files.readString(databaseFile, StandardCharsets.ISO_8859_1)
                             .contains("/app/config"));
-            cluster.comment("A client has written to the etcd on the new host.");
+            cluster.comment("The etcd on the new host contains client data.");
             cluster.run(node, join + " --yes");
             cluster.run(node, join + " --override no-client-data --reason 'test data' --settle 0s", "y");
             cluster.run(node, join + " --yes");
@@ -207,7 +207,7 @@ final class SingleMemberGoldenIT {
                     "the dry run has finished",
                     TIMEOUT,
                     () -> node.agent().client().operations().operations().get(0).state() != OperationState.RUNNING);
-            cluster.comment("The key k1 was used for a restart before.");
+            cluster.comment("The key k1 was already used for a restart.");
             curl(cluster, dryRun.formatted("stop"));
             curl(cluster, "http://" + addresses.address(1) + ":2391/metrics -H 'Host: example.com'");
 

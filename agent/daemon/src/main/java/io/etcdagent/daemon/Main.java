@@ -33,7 +33,7 @@ public final class Main {
 
     private static final int EXIT_FAILURE = 1;
     private static final int EXIT_USAGE = 2;
-    private static final int EXIT_HARMFUL_START = 3;
+    private static final int EXIT_UNSAFE_START = 3;
 
     private static final String HELP = """
             Usage: etcd-agent [--help | --version | --check-config | --check-start | --data-paths]
@@ -149,7 +149,7 @@ public final class Main {
     }
 
     /**
-     * Runs the preflight check for the rescue timer. Only {@link #EXIT_HARMFUL_START} blocks the timer, which must
+     * Runs the preflight check for the rescue timer. Only {@link #EXIT_UNSAFE_START} blocks the timer, which must
      * still start etcd after any other failure.
      */
     private int checkStart() {
@@ -159,13 +159,13 @@ public final class Main {
         }
         OperationStore store = OperationStore.of(
                 new AtomicFile(report.get().config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
-        List<PreflightFinding> harmfulFindings =
+        List<PreflightFinding> unsafeFindings =
                 store.withoutExpectedFindings(runPreflight(report.get())).findings().stream()
-                        .filter(finding -> finding.severity() == PreflightFinding.Severity.HARMFUL)
+                        .filter(finding -> finding.severity() == PreflightFinding.Severity.UNSAFE)
                         .toList();
-        harmfulFindings.forEach(
+        unsafeFindings.forEach(
                 finding -> out.println("etcd must not be started. " + finding.message() + " " + finding.remedy()));
-        return harmfulFindings.isEmpty() ? 0 : EXIT_HARMFUL_START;
+        return unsafeFindings.isEmpty() ? 0 : EXIT_UNSAFE_START;
     }
 
     /** Runs the preflight check against the last saved cluster view, because the agent may not be running. */

@@ -1,11 +1,11 @@
 /**
- * The daemon's entry point and wiring. {@link Main} reads the settings, {@link AgentCore} wires the components that stop
- * and start members, and {@link Agent} adds the host monitors and the API. The logic itself is in the subpackages:
+ * The daemon's entry point and wiring. {@link Main} reads the settings, {@link AgentCore} wires the components that
+ * stop and start members, and {@link Agent} adds the host monitors and the API. The logic itself is in the subpackages:
  *
  * <ul>
  *   <li>the phases of a restart: {@code operation.RestartOperation}
  *   <li>whether a member may be stopped: {@code gates.StopGates}
- *   <li>whether etcd's next start would fail or be harmful: {@code preflight.HostPreflight}
+ *   <li>whether etcd's next start would fail or be unsafe: {@code preflight.HostPreflight}
  *   <li>starting etcd after an agent crash: {@code operation.CrashRecovery} and {@code unit.RescueTimer}
  *   <li>mutual exclusion between agents: {@code coordination.RestartLock} and {@code coordination.DisruptionRecord}
  *   <li>the order of a rollout: {@code rollout.Rollout}

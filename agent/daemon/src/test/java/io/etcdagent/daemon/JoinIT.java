@@ -119,7 +119,9 @@ final class JoinIT {
         }
     }
 
-    /** Starts a host whose initial cluster includes the first member, and waits until its etcd has written its files. */
+    /**
+     * Starts a host whose initial cluster includes the first member, and waits until its etcd has written its files.
+     */
     private static TestAgent startWithPeer(TestAgents agents, String state) {
         TestAgent host = agents.addHost(Map.of(
                 "ETCD_INITIAL_CLUSTER_STATE",
@@ -135,7 +137,10 @@ final class JoinIT {
         return host;
     }
 
-    /** The second join follows immediately, while etcd still considers the cluster unhealthy, and asks a follower. */
+    /**
+     * The second join follows immediately, while etcd still considers the cluster unhealthy, and uses a follower's
+     * endpoint.
+     */
     @Test
     @Tag("long")
     void join_withAuthentication_growsClusterFromOneToThree(@TempDir Path directory) throws Exception {
@@ -294,7 +299,10 @@ final class JoinIT {
                 "true");
     }
 
-    /** The first crash is undone. After that, each agent process resumes where the previous one was killed. */
+    /**
+     * The join is undone after the first crash. After that, each agent process resumes where the previous one was
+     * killed.
+     */
     @Test
     @Tag("long")
     void join_agentKilledInEachPhase_undoesOrResumes() throws Exception {

@@ -140,8 +140,8 @@ final class RecoverIT {
     }
 
     /**
-     * The agent is killed at the start of the remove phase, and again when the new data is staged. The start barrier must
-     * exist by then, or an etcd without data would bootstrap a new cluster.
+     * The agent is killed at the start of the remove phase, and again when the new data is staged. The start barrier
+     * must exist by then, or an etcd without data would bootstrap a new cluster.
      */
     @Test
     void recover_removedMemberAndAgentKilledTwice_resumes() throws Exception {
@@ -297,7 +297,7 @@ final class RecoverIT {
         assertEquals(movedCount + 1, movedDataDirectories().size());
     }
 
-    /** The operator may have given up on the host and replaced it, so it must not add itself again. */
+    /** The operator may have replaced the host, so it must not add itself again. */
     @Test
     @Tag("long")
     void recover_newMemberRemovedWhileAgentDown_failsAndCanBeRepeated() throws Exception {

@@ -10,7 +10,7 @@ import java.util.HashMap;
 import java.util.Map;
 
 /**
- * Finds the remote members that have shown no sign of life for so long that their host may be permanently gone. The
+ * Finds the remote members that have been unreachable for so long that their host may be permanently lost. The
  * time counts only while this node reaches a quorum, and restarts with the agent. Not thread-safe.
  */
 final class AbsenceTracker {
@@ -44,8 +44,8 @@ final class AbsenceTracker {
     }
 
     /**
-     * A stop lasts until an operator ends it. Any other disruption record is stale once its host has been unreachable for
-     * long. A host that refuses connections is up, and may still be running a hook.
+     * A stop lasts until an operator ends it. Any other disruption record is stale once its host has been unreachable
+     * for long. A host that refuses connections is up, and may still be running a hook.
      */
     private static boolean mayBeInMaintenance(
             MemberObservation observation, Duration absence, CachedDisruption.State record) {

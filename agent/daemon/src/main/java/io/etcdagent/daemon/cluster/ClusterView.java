@@ -400,7 +400,9 @@ public record ClusterView(
                 .toList();
     }
 
-    /** Returns why the member is not {@link #isServing serving}, as a sentence that names it and has no final period. */
+    /**
+     * Returns why the member is not {@link #isServing serving}, as a sentence that names it and has no final period.
+     */
     public Optional<String> unavailableReason(Member member) {
         String label = member.label();
         if (!member.isStarted()) {
@@ -424,7 +426,7 @@ public record ClusterView(
                     label + " belongs to another cluster (" + status.clusterId().hex() + ")");
         }
         if (!observation.isHealthy()) {
-            return Optional.of(label + " fails linearizable reads: "
+            return Optional.of(label + " cannot serve linearizable reads: "
                     + observation.readFailure().orElse("not joined yet"));
         }
         return Optional.empty();

@@ -5,10 +5,10 @@ import java.time.Duration;
 import java.util.Map;
 
 /**
- * What the history of health checks shows about the members, and a single check cannot.
+ * Connectivity problems that are derived from the history of health checks.
  *
  * @param flapping the members that repeatedly lose contact with the cluster
- * @param absent the members whose host may be permanently gone, with the time since they were last known to be alive
+ * @param absent the members whose host may be permanently lost, with the time since they were last known to be alive
  */
 public record Connectivity(Map<MemberId, Flapping> flapping, Map<MemberId, Duration> absent) {
 
@@ -17,7 +17,7 @@ public record Connectivity(Map<MemberId, Flapping> flapping, Map<MemberId, Durat
     /**
      * The recent outages of one member.
      *
-     * @param causesElections whether the raft term rose with the outages
+     * @param causesElections whether the Raft term increased with the outages
      */
     public record Flapping(int outages, boolean causesElections) {}
 }

@@ -33,9 +33,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Adds the {@link Connectivity} of the members to each health check.
  *
- * <p>Health checks are too far apart to count outages of a few seconds. After a check has found an election, or a member
- * that has stopped or resumed responding, this monitor therefore samples all members every second for a while. It makes no requests
- * otherwise.
+ * <p>Health checks are too infrequent to count outages of a few seconds. When a check finds an election or a change in
+ * a member's reachability, this monitor samples all members every second for one minute. Otherwise it makes no
+ * requests.
  */
 public final class ConnectivityMonitor implements AutoCloseable {
 
@@ -46,7 +46,7 @@ public final class ConnectivityMonitor implements AutoCloseable {
 
     private static final Duration METRICS_TIMEOUT = Duration.ofSeconds(2);
 
-    /** How long sampling continues after the last irregularity. */
+    /** How long sampling continues after the last election or outage. */
     private static final Duration SAMPLING_PERIOD = Duration.ofMinutes(1);
 
     private static final Duration IDLE_INTERVAL = Duration.ofHours(1);

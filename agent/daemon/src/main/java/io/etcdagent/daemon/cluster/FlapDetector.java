@@ -39,7 +39,7 @@ final class FlapDetector {
 
     private final Map<MemberId, Integer> missedSamples = new HashMap<>();
 
-    /** The members that have not been connected since this node was isolated. Their connections recover unevenly. */
+    /** The members that have not been connected since this node was isolated. They reconnect at different times. */
     private final Set<MemberId> reconnecting = new HashSet<>();
 
     private final Map<MemberId, String> processStartTimes = new HashMap<>();
@@ -91,7 +91,10 @@ final class FlapDetector {
         return !ended.isEmpty();
     }
 
-    /** The local link is the cause only if several peers disappear together. With one peer, it could be either link. */
+    /**
+     * The local link is the cause only if several peers become unreachable at once. With one peer, it could be either
+     * link.
+     */
     private void updateWhileIsolated(MemberId local, List<MemberId> peers, Map<MemberId, MemberStatus> statuses) {
         if (!isolated) {
             isolated = true;

@@ -160,7 +160,7 @@ public final class HealthReporter {
             reasons.add("The cluster has a quorum, but no voter accepts new connections.");
         } else if (!available && !view.isMajorityFailingTls()) {
             reasons.add("Quorum is lost, or this node cannot reach a majority (" + list.quorum() + " of "
-                    + list.voters().size() + " voters required). No voter serves linearizable reads.");
+                    + list.voters().size() + " voters required). No voter can serve linearizable reads.");
         }
         list.members().stream()
                 .sorted(Comparator.comparing(member -> !view.rolledBackMembers().containsKey(member.id())))
@@ -218,8 +218,7 @@ public final class HealthReporter {
     }
 
     private static String describeListAge(ClusterView view) {
-        return "The member list was last confirmed by a quorum "
-                + view.listAge().toSeconds() + " s ago.";
+        return "The member list is stale (cached " + view.listAge().toSeconds() + " s ago).";
     }
 
     private static void addLeaderReasons(ClusterView view, Map<Member, MemberStatus> statuses, List<String> reasons) {

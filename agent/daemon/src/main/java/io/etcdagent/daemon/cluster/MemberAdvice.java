@@ -14,11 +14,12 @@ import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
-/** The advice about flapping, absent and joining members, shared by the health report, the gates and the diagnosis. */
+/** Advice about flapping, absent and joining members, shared by the health report, the gates and the diagnosis. */
 public final class MemberAdvice {
 
-    /** Matches the hosts that do not lead to the member from another machine. */
-    private static final Pattern HOST_RELATIVE = Pattern.compile("localhost|127\\.0\\.0\\.1|0\\.0\\.0\\.0|\\[::1?]");
+    /** Matches loopback and wildcard addresses, which other hosts cannot use. */
+    private static final Pattern LOOPBACK_OR_WILDCARD =
+            Pattern.compile("localhost|127\\.0\\.0\\.1|0\\.0\\.0\\.0|\\[::1?]");
 
     /** Matches the member names that are safe as a command argument. Names come from etcd and are untrusted. */
     private static final Pattern PLAIN_NAME = Pattern.compile("\\w[\\w.-]*");
@@ -34,8 +35,8 @@ public final class MemberAdvice {
     }
 
     /**
-     * Returns the steps for a flapping member, or none for any other. Without pre-vote, which is the default only since
-     * etcd 3.5, a disconnected member raises its term and deposes the leader when it returns.
+     * Returns the steps for a flapping member, or an empty list if it is not flapping. Without pre-vote, which is the
+     * default only since etcd 3.5, a disconnected member increases its term and forces an election when it reconnects.
      */
     public static List<NextStep> flappingSteps(ClusterView cluster, Member member) {
         Flapping flapping = findFlapping(cluster, member).orElse(null);
@@ -69,7 +70,7 @@ public final class MemberAdvice {
         return duration.toHours() < 2 ? duration.toMinutes() + " min" : duration.toHours() + " h";
     }
 
-    /** Returns the commands that remove or replace a member that has been absent for long, or none for any other. */
+    /** Returns the commands that remove or replace an absent member, or an empty list if it is not absent. */
     public static List<NextStep> absenceSteps(ClusterView cluster, Member member) {
         if (!cluster.connectivity().absent().containsKey(member.id())) {
             return List.of();
@@ -77,7 +78,7 @@ public final class MemberAdvice {
 
         return List.of(
                 new NextStep(
-                                "If the host of " + member.name() + " is permanently gone, replace it. To do so",
+                                "If the host of " + member.name() + " is permanently lost, replace it. To do so",
                                 joinCommand(cluster.servingVoters()) + " --replace " + argument(cluster, member))
                         .on(Scope.NEW_HOST)
                         .onlyIf(Condition.HOST_LOST),
@@ -133,10 +134,10 @@ public final class MemberAdvice {
 
     /** Returns the member's name if it is unique, or else its ID. */
     private static String argument(ClusterView cluster, Member member) {
-        long namesakes = cluster.members().map(MemberList::members).orElse(List.of()).stream()
+        long sameNameCount = cluster.members().map(MemberList::members).orElse(List.of()).stream()
                 .filter(other -> other.name().equals(member.name()))
                 .count();
-        return namesakes == 1 && PLAIN_NAME.matcher(member.name()).matches()
+        return sameNameCount == 1 && PLAIN_NAME.matcher(member.name()).matches()
                 ? member.name()
                 : member.id().hex();
     }
@@ -147,7 +148,9 @@ public final class MemberAdvice {
                 + voters.stream()
                         .flatMap(voter -> voter.clientUrls().stream())
                         .filter(url -> UrlHost.port(url) >= 0
-                                && !HOST_RELATIVE.matcher(UrlHost.of(url)).matches())
+                                && !LOOPBACK_OR_WILDCARD
+                                        .matcher(UrlHost.of(url))
+                                        .matches())
                         .findFirst()
                         .map(url -> ShellWords.quote(url.toString()))
                         .orElse("ENDPOINT");

@@ -84,7 +84,7 @@ public final class ConfigTracker {
         current = latest;
     }
 
-    /** The files of a unit are not enough if some are unreadable, or if a wrapper may add settings. */
+    /** Settings from the unit's files are unreliable if a file is unreadable, or if a wrapper may add settings. */
     private static boolean isReliable(DiscoveryResult result) {
         EtcdSettings settings = result.member().map(LocalMember::settings).orElse(null);
         if (settings == null) {
@@ -96,12 +96,14 @@ public final class ConfigTracker {
                         && settings.dataDirectory().certain());
     }
 
-    /** Returns whether the agent needs other client TLS files than it had at startup. */
+    /** Returns whether the agent needs different client TLS files than at startup. */
     public boolean hasTlsChanged() {
         return !current.tls().equals(initial.tls());
     }
 
-    /** Returns whether the identity, the directories or the peer TLS files of the member differ from those at startup. */
+    /**
+     * Returns whether the identity, the directories or the peer TLS files of the member differ from those at startup.
+     */
     public boolean hasMemberChanged() {
         return !current.member()
                 .map(ConfigTracker::memberSettings)

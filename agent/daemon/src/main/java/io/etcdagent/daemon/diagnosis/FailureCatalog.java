@@ -50,7 +50,7 @@ final class FailureCatalog {
             "Do not wipe or replace the member: its data is not the cause.";
     private static final NextStep ACCEPT_RESTORE =
             RollbackDetector.acceptStep("If the restore was intended and the restored members are running");
-    private static final String DO_NOT_DISABLE_TLS = "Do not disable TLS or replace members because of this.";
+    private static final String DO_NOT_DISABLE_TLS = "Do not disable TLS or replace members to work around this.";
     private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
     private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
     private static final String DO_NOT_ADD_AGAIN = "Do not add the member again.";
@@ -74,7 +74,7 @@ final class FailureCatalog {
                     .describe("{unit} is masked and cannot be started.")
                     .nextStep("Find out why it was masked, then run", "systemctl unmask {quoted-unit}")
                     .suggestStart()
-                    .build("Do not unmask the unit while its data is under maintenance.", NOT_RECOMMENDED),
+                    .build("Do not unmask the unit while maintenance on its data is in progress.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
                     .describe("systemd cannot find or load {unit}.")
@@ -101,7 +101,7 @@ final class FailureCatalog {
                             RECOMMENDED),
             failure(DiagnosisId.UNIT_SETUP_FAILED, FATAL)
                     .provenBy(Evidence::unitSetupFailed)
-                    .describe("systemd could not execute etcd, so etcd has logged nothing.")
+                    .describe("systemd could not execute etcd, so there is no etcd log.")
                     .nextStep(
                             "Correct the setting, or create the missing path, user or group",
                             "systemctl cat {quoted-unit}")
@@ -115,7 +115,7 @@ final class FailureCatalog {
                     .explain("The SIGKILL came from another process or from the kernel's OOM killer.")
                     .nextStep("Find the cause", "journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .suggestStart()
-                    .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
+                    .build("Do not delete or modify {data}. The data needs no repair.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))
@@ -124,12 +124,12 @@ final class FailureCatalog {
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
                     .nextStep(NextSteps::diagnoseOthers)
                     .suggestStart()
-                    .build("Do not wipe any data because of this.", NOT_RECOMMENDED),
+                    .build("Do not wipe any data: it is not the cause.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_LIMIT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("start-limit-hit"))
                     .describe("{unit} has reached its start limit, so systemd no longer restarts it.")
-                    .explain("This is a consequence of repeated exits.")
+                    .explain("etcd exited too many times in a short period.")
                     .nextStep("Find and fix the cause of the exits", "{log}")
                     .suggestStart()
                     .build("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
@@ -137,14 +137,14 @@ final class FailureCatalog {
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
                     .describe("{member} is down because {unit} was stopped externally or was never started.")
-                    .nextStep("Find out who stopped it", "{status}")
+                    .nextStep("Check when and why it stopped", "{status}")
                     .suggestStart()
-                    .build("Do not replace a member that only needs to be started.", NOT_RECOMMENDED),
+                    .build("Do not replace the member: starting it is sufficient.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .describe("{member} is down and has not been started since its settings or files changed.")
-                    .nextStep("See why it exited before the change", "{log}")
+                    .nextStep("Check why it last exited", "{log}")
                     .suggestStart()
                     .build(
                             "Do not replace the member based on errors that were logged before the change.",
@@ -223,7 +223,7 @@ final class FailureCatalog {
                     .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walIncomplete)
                     .describe("A WAL segment of {member} is missing.")
-                    .explain("No segment continues from the latest snapshot.")
+                    .explain("No segment contains the entries that follow the latest snapshot.")
                     .manualStep("If the WAL files were deleted or moved, check whether they can be restored.")
                     .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.DATABASE_BEHIND_SNAPSHOT, FATAL)
@@ -250,7 +250,7 @@ final class FailureCatalog {
                     .unless(ExitEvidence::cannotCreateDataDirectory)
                     .describe("etcd does not have permission to read or write {data}.")
                     .explain(
-                            "The owner, the mode or a security module denies access. Files copied by root are owned by root.")
+                            "Access is denied by the file owner, the file mode, SELinux or AppArmor. This often happens after files were copied as root.")
                     .nextStep(
                             "Compare the owner with the unit's user",
                             "ls -lnR {data} | head -30; systemctl show -p User {quoted-unit}")
@@ -299,14 +299,14 @@ final class FailureCatalog {
             failure(DiagnosisId.CORRUPT_AT_START, FATAL)
                     .logPatterns("checkInitialHashKV failed", "found data inconsistency with peers")
                     .describe(
-                            "{member} does not start because its data differs from that of its peers at the same revision.")
+                            "{member} cannot start because its data differs from that of its peers at the same revision.")
                     .explain("etcd compares hashes at startup (--experimental-initial-corrupt-check).")
                     .nextStep("Compare the other members, using the same --rev for all", "{etcdctl} endpoint hashkv")
                     .nextStep(new NextStep(
-                                    "If they agree",
+                                    "If their hashes match",
                                     "etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
                             .optional())
-                    .build("Do not disable the check to start etcd.", OPERATOR_DECISION),
+                    .build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
 
             // Binary, settings and addresses
             failure(DiagnosisId.PORT_IN_USE, FATAL)
@@ -383,14 +383,14 @@ final class FailureCatalog {
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("A host name in the peer URLs of {member} does not resolve.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
-                    .nextStep("Test the name", "getent hosts NAME")
+                    .nextStep("Test the name resolution", "getent hosts NAME")
                     .nextStep("Correct DNS, /etc/hosts or the URL", "{settings}")
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.V2_LEFTOVERS, FATAL)
                     .logPatterns("detected disallowed v2 WAL")
                     .logPatterns("detected disallowed custom content in v2store")
                     .logPatterns("illegal v2store content")
-                    .describe("This etcd version does not start because the WAL of {member} contains v2 API data.")
+                    .describe("This etcd version cannot start because the WAL of {member} contains v2 API data.")
                     .explain("etcd 3.6 removed the v2 store and rejects data that it cannot migrate.")
                     .nextStep(new NextStep(
                                     "If a rolling restart is upgrading the cluster, abort it first",
@@ -431,7 +431,8 @@ final class FailureCatalog {
             failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
                     .logPatterns("error validating peerURLs .*member count is unequal")
                     .describe("ETCD_INITIAL_CLUSTER does not match the member list of the cluster.")
-                    .explain("A joining member compares the two, including members that were added but never started.")
+                    .explain(
+                            "A joining member validates the setting against the member list, including members that were added but never started.")
                     .nextStep("Compare them", "etcd-agentctl members; {settings}")
                     .nextStep(new NextStep(
                                     "List every member in the setting. To remove an obsolete member instead",
@@ -466,7 +467,7 @@ final class FailureCatalog {
                     .unless(DiskEvidence::dataFromOtherCluster)
                     .describe("Two clusters are accepting writes, and their data is diverging.")
                     .nextStep(ClusterEvidence::splitRemedy)
-                    .build("Do not restart members until only one cluster is left.", OPERATOR_DECISION),
+                    .build("Do not restart any member while both clusters are running.", OPERATOR_DECISION),
             failure(DiagnosisId.LOST_WRITES, BLOCKING)
                     .provenBy(ClusterEvidence::lostWrites)
                     .describe("The cluster has lost acknowledged writes.")
@@ -545,8 +546,8 @@ final class FailureCatalog {
                     .logPatterns("x509: cannot validate certificate for .* because it doesn't contain any IP SANs")
                     .logPatterns("tls: .* does not match any of DNSNames")
                     .preconditions(Evidence::anyRunningMemberNotServing)
-                    .describe("A certificate does not cover the host name or address of its member.")
-                    .nextStep("List the covered names", "openssl x509 -in FILE -noout -ext subjectAltName")
+                    .describe("A certificate is not valid for the host name or address of its member.")
+                    .nextStep("List the subject alternative names", "openssl x509 -in FILE -noout -ext subjectAltName")
                     .manualStep("Reissue the certificate with every name and address of the member.")
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.TLS_REJECTED, DEGRADED)
@@ -556,7 +557,7 @@ final class FailureCatalog {
                     .preconditions(Evidence::anyRunningMemberNotServing)
                     .unless(ClusterEvidence::staleCa)
                     .describe("TLS connections from peers or clients are failing.")
-                    .explain("One side rejects the certificate of the other and logs the reason.")
+                    .explain("The side that rejects the certificate logs the reason.")
                     .nextStep(
                             "Read the logs of the other members, and check all certificate dates",
                             "openssl x509 -in FILE -noout -dates")
@@ -577,7 +578,8 @@ final class FailureCatalog {
             failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
                     .unless(ClusterEvidence::staleCa)
-                    .describe("Cannot determine whether the cluster has a quorum: no voter serves this agent.")
+                    .describe(
+                            "Cannot determine whether the cluster has a quorum: the agent's requests fail on all voters.")
                     .explain("A member that rejects this agent or is unreachable from it may still serve clients.")
                     .nextStep(
                             "If members reject this agent, check its certificate and credentials",
@@ -600,13 +602,14 @@ final class FailureCatalog {
                     .nextStep("Compare the members", "{etcdctl} endpoint hashkv")
                     .nextStep(new NextStep("If one member differs from the majority, run on its host", "{stop}")
                             .optional())
-                    .nextStep(new NextStep("When all running members agree", "{etcdctl} alarm disarm").optional())
+                    .nextStep(new NextStep("When the hashes of all running members match", "{etcdctl} alarm disarm")
+                            .optional())
                     .nextStep(new NextStep(
                                     "Replace the stopped member. On its host",
                                     "etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
                             .optional())
                     .nextStep(new NextStep(
-                                    "If there is no majority, stop all members except the one that you trust, and run on its host",
+                                    "If there is no majority, stop all members except the one whose data you want to keep, and run on its host",
                                     "etcd-agentctl rebuild --dry-run")
                             .optional())
                     .build("Do not disarm the alarm while the inconsistent member is running.", OPERATOR_DECISION),
@@ -620,13 +623,13 @@ final class FailureCatalog {
                     .nextStep(NextSteps::repairOthersFirst)
                     .nextStep("Preview the compaction and defragmentation", "etcd-agentctl alarms clear --dry-run")
                     .nextStep("Clear the alarm", "etcd-agentctl alarms clear")
-                    .build("Do not raise the quota until you know what uses the space.", NOT_RECOMMENDED),
+                    .build("Do not raise the quota until you know what is using the space.", NOT_RECOMMENDED),
             failure(DiagnosisId.MEMBER_ABSENT, DEGRADED)
                     .provenBy(ClusterEvidence::memberAbsent)
                     .describe("Another member has been down for a long time, which blocks restarts.")
                     .nextStep(NextSteps::diagnoseOthers)
                     .nextStep(ClusterEvidence::absenceRemedy)
-                    .build("Do not remove a member that only needs to be started.", NOT_RECOMMENDED),
+                    .build("Do not remove the member if it can still be started.", NOT_RECOMMENDED),
             failure(DiagnosisId.MEMBER_FLAPPING, DEGRADED)
                     .provenBy(ClusterEvidence::memberFlapping)
                     .describe("A member repeatedly loses contact with the cluster although its process keeps running.")
@@ -636,7 +639,7 @@ final class FailureCatalog {
                     .logPatterns("prober found high clock drift", "the clock difference against peer .* is too high")
                     .describe("The clocks of this host and a peer differ by more than 1 s.")
                     .nextStep("On both hosts, check the time synchronization", "timedatectl")
-                    .nextStep("If they use chrony", "chronyc tracking")
+                    .nextStep("With chrony", "chronyc tracking")
                     .build("Do not step the clock of the leader.", NOT_RECOMMENDED),
             failure(DiagnosisId.PEER_UNREACHABLE, HINT)
                     .logPatterns(
@@ -656,14 +659,14 @@ final class FailureCatalog {
                     .describe("The disk or CPU of this host is too slow for etcd.")
                     .nextStep("Check the disk load", "iostat -x 1 5")
                     .manualStep("Move other workloads off this disk, or move etcd to a faster disk.")
-                    .build("Do not restart members because of this: elections add more load.", NOT_RECOMMENDED),
+                    .build("Do not restart members: leader elections would add more load.", NOT_RECOMMENDED),
 
             // Exits without a more specific diagnosis
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
                     .describe("etcd exited before opening its data, so the cause is in its settings or on its host.")
-                    .nextStep("Correct the problem that the log line reports", "{settings}")
+                    .nextStep("Correct the error shown in the log line", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
@@ -683,8 +686,8 @@ final class FailureCatalog {
                     .provenBy(ExitEvidence::exitedWithError)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
                     .describe("{member} exited with an unrecognized error.")
-                    .nextStep("If the log line names a setting, correct it", "{settings}")
-                    .nextStep("Read the preceding lines", "{log}")
+                    .nextStep("If the log line refers to a setting, correct it", "{settings}")
+                    .nextStep("Read the preceding log lines", "{log}")
                     .manualStep(
                             "Search etcd's issue tracker for the error. A newer patch version may start with the same data.")
                     .suggestStart()

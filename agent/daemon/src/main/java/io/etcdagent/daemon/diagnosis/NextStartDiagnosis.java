@@ -33,7 +33,7 @@ public final class NextStartDiagnosis {
             switch (finding.severity()) {
                 case UNKNOWN -> skippedChecks.add(finding.message());
                 // Listed first, because other advice ends with a start that would be refused.
-                case HARMFUL -> {
+                case UNSAFE -> {
                     // If etcd has logged why it has no data, that diagnosis is more specific and suggests no start.
                     boolean explained = dataDiagnosed || (finding.kind() == Kind.NO_DATA && exitQuoted);
                     if (!explained || !DATA_FINDINGS.contains(finding.kind())) {
@@ -75,7 +75,7 @@ public final class NextStartDiagnosis {
                     null,
                     List.of(),
                     finding.nextSteps(),
-                    "Do not delete that directory: without data, etcd could bootstrap a new cluster.",
+                    "Do not remove the start barrier: without data, etcd could bootstrap a new cluster.",
                     RecoveryAdvice.RECOMMENDED);
         }
         boolean dataFinding = DATA_FINDINGS.contains(finding.kind());

@@ -145,7 +145,7 @@ final class NextSteps {
                 .toList();
         if (otherMembers.stream().allMatch(Member::learner)) {
             return List.of(new NextStep(
-                            "This is the only voter. To restore a backup and lose all later writes",
+                            "This is the only voter. To restore a backup and lose all writes made after it",
                             "etcd-agentctl rebuild --backup FILE")
                     .onlyIf(Condition.LOSS_ACCEPTED));
         }

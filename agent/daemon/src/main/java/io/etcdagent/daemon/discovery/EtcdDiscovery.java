@@ -87,7 +87,7 @@ public final class EtcdDiscovery {
         if (proxy.isPresent()) {
             return unknownMember(
                     unit + " runs etcd's " + proxy.get() + ", not a member, so its endpoint forwards to other hosts",
-                    "The agent belongs only on hosts with a member. To disable it: systemctl disable --now etcd-agent");
+                    "The agent is needed only on hosts that run a member. To disable it: systemctl disable --now etcd-agent");
         }
         Optional<EtcdCommand> runningCommand = readRunningCommand(service, nextCommand, problems);
         Path directory = workingDirectory(service);
@@ -137,8 +137,8 @@ public final class EtcdDiscovery {
     }
 
     /**
-     * Returns the prefix that switches from root to the unit's user. The program may be writable by that user, so it must
-     * not run as root. Root could also read files that etcd cannot.
+     * Returns the prefix that switches from root to the unit's user. The program may be writable by that user, so it
+     * must not run as root. Root could also read files that etcd cannot.
      */
     private static List<String> launcher(ServiceDefinition service) {
         if (!"root".equals(System.getProperty("user.name"))

@@ -57,7 +57,7 @@ public final class JoinGates {
             soft(
                     GateId.NO_ALARM,
                     context -> StopGates.noAlarm(context.cluster(), Set.of())
-                            .withAdvice(onClusterHost("etcd-agentctl alarms"))),
+                            .withAdvice(onMemberHost("etcd-agentctl alarms"))),
             hard(GateId.NO_LEARNER_JOINING, JoinGates::noLearnerJoining),
             hard(
                     GateId.ONE_LEADER,
@@ -97,7 +97,7 @@ public final class JoinGates {
      *
      * @param cluster the cluster to join, with a member list that a quorum has confirmed
      * @param replace the name or ID of the member to replace, if any
-     * @param permissionError why the agent may not change the membership, if that is the case
+     * @param permissionError why the agent is not authorized to change the membership, if it is not
      * @param peerErrors the reasons why the new member could not communicate with its peers, as sentences
      */
     public record JoinContext(
@@ -131,7 +131,7 @@ public final class JoinGates {
         }
     }
 
-    /** What the data directory contains. */
+    /** The contents of the data directory. */
     public sealed interface LocalData {
 
         record None() implements LocalData {}
@@ -142,7 +142,7 @@ public final class JoinGates {
          * The data of a member.
          *
          * @param hasPeers whether another member has ever joined its cluster
-         * @param clientData what clients have written, or empty if the data has only the agent's own keys
+         * @param clientData a description of the client data, or empty if there are only the agent's own keys
          */
         record Present(ClusterId cluster, MemberId member, boolean hasPeers, Optional<String> clientData)
                 implements LocalData {}
@@ -182,18 +182,18 @@ public final class JoinGates {
     /** Returns the failed gate for an endpoint that returns no confirmed member list. */
     public static GateView unreachable(HostState host, String reason) {
         if (host.joinSupport() instanceof JoinSupport.SettingsChanged) {
-            // The agent may lack the TLS files that the new settings name.
+            // The agent may not have loaded the TLS files of the new settings.
             return etcdBinary(host).toView(GateId.ETCD_BINARY);
         }
         return GateView.fail(
                         GateId.CLUSTER_REACHABLE,
                         "Cannot read the member list: " + reason + ".",
-                        onClusterHost("etcd-agentctl health"),
+                        onMemberHost("etcd-agentctl health"),
                         CHECK_CONFIG.withPurpose("To check the TLS files and credentials that this agent uses"))
                 .withRemedy("The endpoint must be the client URL of a voter.");
     }
 
-    /** Returns the failed gate for an endpoint that leads to another cluster than the confirmed one. */
+    /** Returns the failed gate for an endpoint that belongs to a different cluster than the confirmed one. */
     public static GateView wrongCluster(URI endpoint, String expectedId, ClusterId actualId) {
         return GateView.fail(
                 GateId.CLUSTER_REACHABLE,
@@ -204,7 +204,7 @@ public final class JoinGates {
                         "etcd-agentctl join " + ShellWords.quote(endpoint.toString()) + " --dry-run"));
     }
 
-    /** Returns the failed gate for a host whose member serves a cluster together with other members. */
+    /** Returns the failed gate for a host that runs an active member of a multi-member cluster. */
     public static GateView servingMember(Member local, MemberList list) {
         return mustLeave(local.label(), list.clusterId()).toView(GateId.NOT_A_MEMBER);
     }
@@ -215,7 +215,7 @@ public final class JoinGates {
                 new NextStep("To move it to another cluster, first run", "etcd-agentctl leave").optional());
     }
 
-    private static NextStep onClusterHost(String command) {
+    private static NextStep onMemberHost(String command) {
         return NextStep.run(command).on(Scope.HEALTHY_HOST);
     }
 
@@ -238,11 +238,11 @@ public final class JoinGates {
                 && data.clientData().isEmpty();
         return fail(
                 "etcd is still running with its previous name, peer URLs or data directories. "
-                        + (unused ? "No client has written to it." : "Clients may be using it."),
+                        + (unused ? "It contains no client data." : "Clients may be using it."),
                 new NextStep(
                         unused
-                                ? "Stop it, then repeat the join"
-                                : "If they no longer need it, stop it, then repeat the join",
+                                ? "Stop it, then retry the join"
+                                : "If it is no longer needed, stop it, then retry the join",
                         host.manualCommands().stop()));
     }
 
@@ -259,7 +259,7 @@ public final class JoinGates {
                             new NextStep("If it is a member of another cluster, first run", "etcd-agentctl leave")
                                     .optional(),
                             new NextStep(
-                                    "Otherwise, stop it, then repeat the join",
+                                    "Otherwise, stop it, then retry the join",
                                     context.host().manualCommands().stop()));
         }
         boolean sameCluster = data.cluster().equals(context.members().clusterId());
@@ -276,12 +276,12 @@ public final class JoinGates {
         return pass("This host is not an active member of a multi-member cluster.");
     }
 
-    /** Passes if moving the local data aside takes nothing away from any client. */
+    /** Passes if the local data contains nothing that clients may still need. */
     private static GateResult noClientData(JoinContext context) {
         LocalData localData = context.host().localData();
         if (localData instanceof LocalData.Unreadable unreadable) {
             return discardsData(
-                    "Cannot determine whether clients have written to the local data: " + unreadable.reason() + ".");
+                    "Cannot determine whether the local database contains client data: " + unreadable.reason() + ".");
         }
         if (!(localData instanceof LocalData.Present data)) {
             return pass("There is no local data.");
@@ -293,16 +293,15 @@ public final class JoinGates {
             return fail(
                             "The local data belongs to cluster "
                                     + data.cluster().hex() + ", which has other members.",
-                            "Override this gate only if that cluster is gone or has removed this member.",
+                            "Override this gate only if that cluster no longer exists or has removed this member.",
                             new NextStep("Otherwise, first run", "etcd-agentctl leave").optional())
                     .withRetry(RetryOption.override(GateId.NO_CLIENT_DATA))
                     .withCause(GateId.NOT_A_MEMBER);
         }
         return data.clientData()
-                .map(description -> discardsData("Clients have written to the local cluster "
-                        + data.cluster().hex() + ": " + description + "."))
-                .orElseGet(() -> pass("No client has written to the local cluster "
-                        + data.cluster().hex() + "."));
+                .map(description -> discardsData(
+                        "The local cluster " + data.cluster().hex() + " contains client data (" + description + ")."))
+                .orElseGet(() -> pass("The local cluster " + data.cluster().hex() + " contains no client data."));
     }
 
     private static GateResult discardsData(String evidence) {
@@ -324,11 +323,11 @@ public final class JoinGates {
                     .orElseGet(() -> pass("No member will be replaced."));
         }
         if (!isRemovedFirst(member, context.cluster())) {
-            return pass(member.label() + " is alive, so it is removed after the new member has been verified.");
+            return pass(member.label() + " is running, so it will be removed after the new member has been verified.");
         }
         if (!member.learner() && context.cluster().liveness(member) == Liveness.ALIVE) {
             return fail(
-                    member.label() + " is neither serving nor dead: a process is listening on its address.",
+                    member.label() + " is unhealthy but may still be running: a process is listening on its address.",
                     GateMessages.runOn(List.of(member), "etcd-agentctl diagnose"),
                     new NextStep(
                                     "To stop it and replace it anyway",
@@ -339,7 +338,7 @@ public final class JoinGates {
                             .on(member.hostName())
                             .optional());
         }
-        return pass(member.label() + " is removed before the new member is added.");
+        return pass(member.label() + " will be removed before the new member is added.");
     }
 
     private static GateResult hostLost(JoinContext context) {
@@ -358,7 +357,7 @@ public final class JoinGates {
         }
         Member first = unhealthy.get(0);
         NextStep ifLost = context.replace().isEmpty() && unhealthy.size() == 1
-                ? context.replaceStep("If this host takes over from it", first)
+                ? context.replaceStep("To replace it with this host", first)
                 : new NextStep(
                                 "If it is permanently lost",
                                 "etcd-agentctl remove " + first.id().hex())
@@ -378,7 +377,7 @@ public final class JoinGates {
 
     /** The commands of the shared gate would refer to the cluster that this agent currently follows. */
     private static GateResult noOtherDisruption(JoinContext context) {
-        return StopGates.noOtherDisruption(context.record()).withAdvice(onClusterHost("etcd-agentctl lock"));
+        return StopGates.noOtherDisruption(context.record()).withAdvice(onMemberHost("etcd-agentctl lock"));
     }
 
     private static GateResult canAddLearner(JoinContext context) {
@@ -392,18 +391,18 @@ public final class JoinGates {
         if (oldVersion.isPresent()) {
             return fail(
                     "The cluster runs etcd " + oldVersion.get()
-                            + ", which has no learners, so a failed join could cost its quorum.",
+                            + ", which does not support learners, so a failed join could cause a loss of quorum.",
                     "Upgrade the cluster to etcd 3.4 or later first.");
         }
         return context.permissionError()
                 .map(error -> fail(
                         "Changing the membership requires the root role: " + error,
-                        "Give this agent the login of a user with that role, as described in etcd-agent(8).",
+                        "Configure this agent with the credentials of a user with that role, as described in etcd-agent(8).",
                         CHECK_CONFIG))
-                .orElseGet(() -> pass("The agent may add a learner."));
+                .orElseGet(() -> pass("The agent is authorized to add a learner."));
     }
 
-    /** Passes if the name and peer URLs identify this host, to operators and to the other members. */
+    /** Passes if this host has a unique name, and unique peer URLs that the other members can reach. */
     private static GateResult uniqueMember(JoinContext context) {
         ConfiguredMember local = context.host().configuredMember();
         NextStep showSettings = new NextStep(
@@ -419,7 +418,7 @@ public final class JoinGates {
                                         ? "peer URL " + local.joinUrls()
                                         : "name " + local.name())
                                 + ".",
-                        "Give this host its own name and initial-advertise-peer-urls.",
+                        "Set a unique name and initial-advertise-peer-urls on this host.",
                         showSettings);
                 // The failure of an unhealthy member suggests --replace, which also resolves this conflict.
                 return context.cluster().isHealthy(member)
@@ -429,15 +428,15 @@ public final class JoinGates {
         }
         List<Member> others = context.remainingMembers().all();
         List<Member> loopbackMembers = others.stream()
-                .filter(member -> isHostRelative(member.peerUrls()))
+                .filter(member -> isLoopbackOrWildcard(member.peerUrls()))
                 .toList();
-        if (isHostRelative(local.peerUrls()) && loopbackMembers.size() < others.size()) {
+        if (isLoopbackOrWildcard(local.peerUrls()) && loopbackMembers.size() < others.size()) {
             return fail(
                     "The other members cannot reach this host at its peer URL " + local.joinUrls() + ".",
                     "Set initial-advertise-peer-urls and listen-peer-urls to an address of this host.",
                     showSettings);
         }
-        if (!isHostRelative(local.peerUrls()) && !loopbackMembers.isEmpty()) {
+        if (!isLoopbackOrWildcard(local.peerUrls()) && !loopbackMembers.isEmpty()) {
             return fail(
                     "This host cannot reach " + labels(loopbackMembers) + " at a loopback peer URL.",
                     "On that host, set initial-advertise-peer-urls and listen-peer-urls to one of its addresses.",
@@ -446,15 +445,13 @@ public final class JoinGates {
         if (local.name().equals(DEFAULT_NAME)
                 && replaced.filter(member -> member.name().equals(DEFAULT_NAME)).isEmpty()) {
             return fail(
-                    "etcd has its default name on this host.",
-                    "Give it a name that identifies this host.",
-                    showSettings);
+                    "etcd has its default name on this host.", "Set a name that identifies this host.", showSettings);
         }
-        return pass("This host joins as " + local.name() + " with the peer URL " + local.joinUrls() + ".");
+        return pass("This host will join as " + local.name() + " with the peer URL " + local.joinUrls() + ".");
     }
 
-    /** Returns whether none of the URLs leads to the same host from everywhere. */
-    private static boolean isHostRelative(List<URI> urls) {
+    /** Returns whether all URLs have a loopback or wildcard address, which other hosts cannot use. */
+    private static boolean isLoopbackOrWildcard(List<URI> urls) {
         return urls.stream()
                 .allMatch(url -> EtcdSettings.isWildcard(url)
                         || LOOPBACK_HOST.matcher(UrlHost.of(url)).matches());
@@ -465,7 +462,7 @@ public final class JoinGates {
                 ? pass("This host can listen on its peer address, and the other members accept its connections.")
                 : fail(
                                 String.join(" ", context.peerErrors()),
-                                "Check listen-peer-urls and the firewalls. With TLS, the peer certificate must be from the cluster's peer CA and name the address that this host connects from.",
+                                "Check listen-peer-urls and the firewalls. With TLS, the peer certificate must be issued by the cluster's peer CA and include this host's source address.",
                                 CHECK_CONFIG)
                         .withCause(
                                 context.host().joinSupport() instanceof JoinSupport.Supported

@@ -23,7 +23,7 @@ public final class NextStartGate {
         return evaluate(report, report.restartBlockers());
     }
 
-    /** Checks a start. Only a harmful start is refused: if etcd merely fails to start, its own error is reported. */
+    /** Checks a start. Only an unsafe start is refused: if etcd merely fails to start, its own error is reported. */
     public static GateView checkStart(PreflightReport report) {
         return evaluate(report, report.startBlockers());
     }

@@ -56,7 +56,7 @@ record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView c
                 : GateMessages.runOn(unhealthy, "etcd-agentctl diagnose");
     }
 
-    /** Returns the diagnosis step, followed by the steps for the voters whose host may be permanently gone. */
+    /** Returns the diagnosis step, followed by the steps for the voters whose host may be permanently lost. */
     NextStep[] repairUnhealthyVoters() {
         return Stream.concat(
                         Stream.of(diagnoseUnhealthyVoters()),
@@ -66,8 +66,8 @@ record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView c
     }
 
     /**
-     * Returns whether the healthy voters form a quorum without the local member. As in etcd, the quorum size depends on all
-     * listed voters, including unstarted and dead ones. It is at least one.
+     * Returns whether the healthy voters form a quorum without the local member. As in etcd, the quorum size depends on
+     * all listed voters, including unstarted and dead ones. It is at least one.
      */
     boolean hasQuorum() {
         return healthyVoters().size() >= memberList.quorum();

@@ -78,7 +78,9 @@ public final class PeerUrlGates {
         };
     }
 
-    /** The update needs a quorum, which may depend on the local member. etcd starts although its peer URL is outdated. */
+    /**
+     * The update needs a quorum, which may depend on the local member. etcd starts although its peer URL is outdated.
+     */
     private static GateResult withStartAdvice(GateResult result, StopContext context) {
         HealthObservation observation = context.observation();
         boolean down = observation.unit().map(UnitState::isDown).orElse(false);

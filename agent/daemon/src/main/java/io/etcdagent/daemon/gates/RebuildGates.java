@@ -171,7 +171,9 @@ public final class RebuildGates {
      */
     public record Confirmation(String expectedName, Optional<String> providedName, boolean dryRun) {}
 
-    /** Passes if neither this cluster nor a rebuilt successor is serving, and too few voters are running for a quorum. */
+    /**
+     * Passes if neither this cluster nor a rebuilt successor is serving, and the running voters cannot form a quorum.
+     */
     private static GateResult noQuorum(RebuildContext context) {
         ClusterView cluster = context.observation().cluster();
         String unit = context.manualCommands().unit();
@@ -209,7 +211,7 @@ public final class RebuildGates {
                             "etcd-agentctl diagnose"),
                     stop.withPurpose("To stop etcd and rebuild anyway"));
         }
-        return pass("Too few voters are running for a quorum (" + runningVoters + " running, " + context.quorum()
+        return pass("The cluster has no quorum (voters: " + runningVoters + " running, " + context.quorum()
                 + " required).");
     }
 
@@ -233,9 +235,9 @@ public final class RebuildGates {
         if (unresponsiveVoters.size() >= context.quorum()) {
             return failWithOverride(
                     GateId.MEMBERS_LOST,
-                    "The unresponsive members may have accepted writes that this node has not received: "
+                    "These unreachable members may have accepted writes that this node has not received: "
                             + join(unresponsiveVoters, Peer::label) + ".",
-                    "Start etcd on every host that still has its data. Override this gate only if their data is lost or you intend to restore a backup.");
+                    "Start etcd on every host that still has its data. Override this gate only if the data on those hosts is lost or you intend to restore a backup.");
         }
         return pass("The state of every other voter is known."
                 + (unresponsiveVoters.isEmpty()

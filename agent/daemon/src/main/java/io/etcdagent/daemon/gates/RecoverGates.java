@@ -95,7 +95,9 @@ public final class RecoverGates {
         }
     }
 
-    /** Whether the agent can run a temporary etcd with the unit's peer settings, which creates the new member's data. */
+    /**
+     * Whether the agent can run a temporary etcd with the unit's peer settings, which creates the new member's data.
+     */
     public sealed interface JoinSupport {
 
         record Supported(Path program) implements JoinSupport {}
@@ -157,9 +159,9 @@ public final class RecoverGates {
                 && cluster.clusterMismatch().isEmpty()) {
             // The members may have a quorum and only reject this agent.
             return fail(
-                    "A quorum was last confirmed " + cluster.listAge().toSeconds()
-                            + " s ago. Without a quorum, no member can be removed or added.",
-                    "Diagnose the cluster before you decide whether to wait or to rebuild.",
+                    "The cluster has no quorum (last seen " + cluster.listAge().toSeconds()
+                            + " s ago), so no member can be removed or added.",
+                    "Diagnose the cluster before deciding whether to wait or to rebuild.",
                     SHOW_STEPS);
         }
         return StopGates.checkMemberList(cluster, context.manualCommands().unit())
@@ -213,8 +215,7 @@ public final class RecoverGates {
         Optional<MemberStatus> status = others.local().flatMap(others::status);
         if (status.isPresent()) {
             return fail(
-                    label + " is alive and responds with applied index "
-                            + status.get().raftAppliedIndex() + ".",
+                    label + " is running (applied index " + status.get().raftAppliedIndex() + ").",
                     NextStep.diagnose(),
                     stop);
         }
@@ -241,7 +242,7 @@ public final class RecoverGates {
                                 + ". The member may still be starting or waiting for its peers.",
                         NextStep.diagnose(),
                         stop)
-                : pass(label + " is dead: it does not respond, and its unit state is " + unit.describe() + ".");
+                : pass(label + " is not responding, and its unit state is " + unit.describe() + ".");
     }
 
     /**
@@ -261,7 +262,9 @@ public final class RecoverGates {
         if (voters.isEmpty()) {
             return fail(
                     "This member is the only voter, so there is no other copy of the data to recover from.",
-                    new NextStep("To restore a backup and lose all later writes", "etcd-agentctl rebuild --backup FILE")
+                    new NextStep(
+                                    "To restore a backup and lose all writes made after it",
+                                    "etcd-agentctl rebuild --backup FILE")
                             .onlyIf(Condition.LOSS_ACCEPTED));
         }
         if (voters.size() < others.memberList().quorum()) {

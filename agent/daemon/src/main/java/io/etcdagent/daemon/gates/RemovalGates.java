@@ -126,16 +126,16 @@ public final class RemovalGates {
         Member member = others.local().orElseThrow();
         ClusterView cluster = others.cluster();
         if (cluster.liveness(member) != Liveness.ALIVE) {
-            return pass(member.label() + " does not respond.");
+            return pass(member.label() + " is not responding.");
         }
         NextStep stopEtcd = new NextStep(
-                        "To stop it without an agent and then retry",
+                        "To stop it without an agent before you retry",
                         ManualCommands.systemd(unit).stop())
                 .on(member.hostName())
                 .optional();
         if (cluster.status(member.id()).isEmpty()) {
             return fail(
-                    "A process accepts connections at the address of " + member.label() + ".",
+                    "A process is listening at the address of " + member.label() + ".",
                     new NextStep("If it is that member", "etcd-agentctl leave")
                             .on(member.hostName())
                             .optional(),
@@ -150,8 +150,8 @@ public final class RemovalGates {
     }
 
     /**
-     * A host that is powered off looks exactly like one behind a network partition, so only the operator can tell them
-     * apart. A member that never started has no data to lose.
+     * A host that is powered off cannot be distinguished from a partitioned one, so the operator must confirm the loss.
+     * A member that never started has no data to lose.
      */
     static GateResult hostLost(OtherMembers others) {
         Member member = others.local().orElseThrow();
@@ -194,7 +194,7 @@ public final class RemovalGates {
         if (others.voters().isEmpty()) {
             return fail(
                     member.label() + " is the last voter, so its removal would destroy the cluster.",
-                    new NextStep("To see how to add a member first", "etcd-agentctl join --help"));
+                    new NextStep("To add a member first, see", "etcd-agentctl join --help"));
         }
         OtherMembers remaining =
                 new OtherMembers(others.memberList().without(member.id()), Optional.empty(), others.cluster());

@@ -67,9 +67,9 @@ public final class StopGates {
             hard(GateId.SAME_MEMBER, context -> context.evaluateOthers(others -> sameMember(others, context))));
 
     /**
-     * The maximum lag of a voter, in raft entries. Statuses are read milliseconds apart and a busy cluster commits about
-     * 10,000 entries per second, so a lag of a few hundred is noise. etcd starts to reject requests at a lag of 5000
-     * (maxGapBetweenApplyAndCommitIndex in v3_server.go).
+     * The maximum lag of a voter, in raft entries. Statuses are read milliseconds apart and a busy cluster commits
+     * about 10,000 entries per second, so a lag of a few hundred is noise. etcd starts to reject requests at a lag of
+     * 5000 (maxGapBetweenApplyAndCommitIndex in v3_server.go).
      */
     private static final long MAX_LAG = 1000;
 
@@ -162,7 +162,9 @@ public final class StopGates {
         return "Cannot read the state of the etcd unit: " + observation.unitFailureMessage() + ".";
     }
 
-    /** Passes if the member list can be trusted and contains the local member, and all responses are from one cluster. */
+    /**
+     * Passes if the member list can be trusted and contains the local member, and all responses are from one cluster.
+     */
     private static GateResult clusterReachable(ClusterView cluster, String unit) {
         Optional<GateResult> failure = OtherClusters.findConflict(cluster, unit)
                 .map(conflict -> fail(conflict.cause(), conflict.nextSteps()))
@@ -205,7 +207,7 @@ public final class StopGates {
                             "etcdctl endpoint status --cluster -w json"));
         }
         return pass(statuses.size() + " of " + list.members().size() + " members of cluster "
-                + list.clusterId().hex() + " respond.");
+                + list.clusterId().hex() + " are reachable.");
     }
 
     private static Optional<GateResult> checkClientTls(ClusterView cluster) {
@@ -215,8 +217,9 @@ public final class StopGates {
     }
 
     /**
-     * Returns a failure unless a quorum currently confirms the member list and the list belongs to the recorded cluster. The
-     * other gates count the members in this list, so a stale list or another cluster's list would invalidate them.
+     * Returns a failure unless a quorum currently confirms the member list and the list belongs to the recorded
+     * cluster. The other gates count the members in this list, so a stale list or another cluster's list would
+     * invalidate them.
      */
     static Optional<GateResult> checkMemberList(ClusterView cluster, String unit) {
         if (cluster.clusterMismatch().isPresent()) {
@@ -230,8 +233,7 @@ public final class StopGates {
         }
         if (cluster.isListStale()) {
             return Optional.of(fail(
-                    "The cluster has no quorum (last confirmed "
-                            + cluster.listAge().toSeconds() + " s ago).",
+                    "The cluster has no quorum (last seen " + cluster.listAge().toSeconds() + " s ago).",
                     CHECK_HEALTH));
         }
         return Optional.empty();
@@ -276,8 +278,8 @@ public final class StopGates {
     }
 
     /**
-     * Passes if the other voters form a quorum. That is impossible with one or two voters, so the operator may accept an
-     * outage instead. All other voters must still be healthy, so that the start restores the quorum.
+     * Passes if the other voters form a quorum. That is impossible with one or two voters, so the operator may accept
+     * an outage instead. All other voters must still be healthy, so that the start restores the quorum.
      */
     private static GateResult quorumWithoutMe(OtherMembers others, boolean allowOutage) {
         if (others.hasQuorum()) {
@@ -290,10 +292,10 @@ public final class StopGates {
             return fail(others.describeQuorum(), others.diagnoseUnhealthyVoters());
         }
         return allowOutage
-                ? pass(others.describeQuorum() + " The operator accepted an outage until this member is up again.")
+                ? pass(others.describeQuorum() + " The operator accepted an outage until this member has restarted.")
                 : fail(
                                 others.describeQuorum()
-                                        + " The cluster would be unavailable until this member is up again.",
+                                        + " The cluster would be unavailable until this member has restarted.",
                                 "With fewer than three voters, an outage cannot be avoided.")
                         .withRetry(new RetryOption("--allow-outage", null));
     }
@@ -377,8 +379,8 @@ public final class StopGates {
     }
 
     /**
-     * Passes if no other voter lags by more than {@link #MAX_LAG}. While the local member is down, a lagging voter would delay
-     * every write and its own reads.
+     * Passes if no other voter lags by more than {@link #MAX_LAG}. While the local member is down, a lagging voter
+     * would delay every write and its own reads.
      */
     static GateResult caughtUp(OtherMembers others) {
         long commitIndex = others.cluster().maxCommitIndex();
@@ -449,7 +451,10 @@ public final class StopGates {
                 .withCause(GateId.CLUSTER_REACHABLE);
     }
 
-    /** Passes if this operation holds the restart lock long enough for its next step or, in a dry run, if the lock is free. */
+    /**
+     * Passes if this operation holds the restart lock long enough for its next step or, in a dry run, if the lock is
+     * free.
+     */
     static GateResult lockAvailable(LockState lock) {
         if (lock instanceof LockState.Held held) {
             String evidence =
@@ -478,9 +483,9 @@ public final class StopGates {
     }
 
     /**
-     * Passes if the member at the local endpoint is the one that the local unit runs and that the operation was requested
-     * for. The other gates exclude the member at the local endpoint. If the endpoint pointed to a remote member, the stop would
-     * take down a member that they had counted toward the quorum.
+     * Passes if the member at the local endpoint is the one that the local unit runs and that the operation was
+     * requested for. The other gates exclude the member at the local endpoint. If the endpoint pointed to a remote
+     * member, the stop would take down a member that they had counted toward the quorum.
      */
     private static GateResult sameMember(OtherMembers others, StopContext context) {
         ClusterView cluster = context.cluster();

@@ -268,7 +268,7 @@ final class CrashRecovery {
                 store.tryWrite(checkpoint.withHoldDownReason(null));
             }
             return Optional.empty();
-        } catch (HarmfulStartException e) {
+        } catch (UnsafeStartException e) {
             store.tryWrite(checkpoint.withHoldDownReason(e.getMessage()));
             return Optional.of(holdDown(memberLabel, e.getMessage()));
         } catch (UnitException e) {
@@ -292,7 +292,7 @@ final class CrashRecovery {
         try {
             lifecycle.starter().start();
             return true;
-        } catch (HarmfulStartException e) {
+        } catch (UnsafeStartException e) {
             log.error("Operation {} may have stopped etcd, but starting it is unsafe: {}", operationId, e.getMessage());
             return true;
         } catch (UnitException e) {

@@ -21,10 +21,10 @@ public final class EtcdStarter {
     /**
      * Asks systemd to start etcd, without waiting for the result.
      *
-     * @throws HarmfulStartException if etcd is not running and must not be started
+     * @throws UnsafeStartException if etcd is not running and must not be started
      * @throws UnitException if systemd rejected the request or the preflight could not run; a retry may succeed
      */
-    public void start() throws UnitException, HarmfulStartException {
+    public void start() throws UnitException, UnsafeStartException {
         EtcdUnit unit = localEtcd.unit();
         PreflightReport report = runPreflight();
         // Starting an active unit is always safe: it only cancels a stop job that is still queued in systemd.
@@ -33,16 +33,16 @@ public final class EtcdStarter {
             if (mostSevere.severity() == Severity.UNKNOWN) {
                 throw new UnitException(mostSevere.message());
             }
-            throw new HarmfulStartException(NextStartGate.checkStart(report));
+            throw new UnsafeStartException(NextStartGate.checkStart(report));
         }
         unit.start();
     }
 
-    /** Like {@link #start}, for callers that need not distinguish a harmful start from other failures. */
+    /** Like {@link #start}, for callers that need not distinguish an unsafe start from other failures. */
     public void startOrFail() throws UnitException {
         try {
             start();
-        } catch (HarmfulStartException e) {
+        } catch (UnsafeStartException e) {
             throw new UnitException(e.getMessage(), e);
         }
     }

@@ -7,11 +7,12 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a restarted agent needs to finish or undo a join. It is checkpointed before the agent switches clusters.
+ * The state that a restarted agent needs to finish or undo a join. It is checkpointed before the agent switches
+ * clusters.
  *
  * @param target the cluster to join
- * @param origin the cluster that the agent followed before, or null if it knew none
- * @param replaced the member that this host takes over from, if any
+ * @param origin the cluster that the agent followed before, or null if there was none
+ * @param replaced the member that this host replaces, if any
  * @param startOnUndo whether etcd was running, so that an undo starts it again
  * @param unblockOnUndo whether etcd had data and was allowed to start, so that an undo removes the start barrier
  */

@@ -120,16 +120,16 @@ public final class MemberLifecycle {
         start.useBriefProgress();
         // Start first, so that no slow write prolongs the downtime.
         start.startIfNotRunning();
-        if (start.harmfulStart().isPresent()) {
-            return run.holdDown(start.harmfulStart().get(), priorFailures);
+        if (start.unsafeStart().isPresent()) {
+            return run.holdDown(start.unsafeStart().get(), priorFailures);
         }
         // A stop operation has not armed the timer yet. From here on, etcd must come up even if the agent dies.
         run.timerRenewal().ensureStarted();
         run.advance(Phase.START, "starting etcd");
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates = start.awaitHealthyOrCrashLoop(time.after(verifyTimeout));
-        if (start.harmfulStart().isPresent()) {
-            return run.holdDown(start.harmfulStart().get(), priorFailures);
+        if (start.unsafeStart().isPresent()) {
+            return run.holdDown(start.unsafeStart().get(), priorFailures);
         }
         String label = run.node().label();
         String action = run.request().kind() == OperationKind.START ? "started" : "restarted";

@@ -19,7 +19,7 @@ import java.util.Optional;
 
 /**
  * Removes a member, local or remote, dead or alive, from the cluster. Every method is idempotent. The caller must hold
- * a disruption record, so that no other member is stopped meanwhile.
+ * a disruption record, so that no other member is stopped during the removal.
  */
 public final class MemberRemoval {
 
@@ -27,7 +27,9 @@ public final class MemberRemoval {
     public static final String CLIENT_ENDPOINTS_REMINDER =
             "Clients with fixed endpoints, such as kube-apiserver and Patroni, must be updated.";
 
-    /** etcd refuses to remove a live voter until the others have been connected for 5 s (mayRemoveMember in server.go). */
+    /**
+     * etcd refuses to remove a live voter until the others have been connected for 5 s (mayRemoveMember in server.go).
+     */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
@@ -104,8 +106,8 @@ public final class MemberRemoval {
     }
 
     /**
-     * Deletes the keys of a removed member, including a disruption record that it can no longer delete itself. The
-     * rollback detector deletes its high-water record, and a rollout skips its step.
+     * Deletes the agent state of a removed member, including a disruption record that it can no longer delete itself.
+     * The rollback detector deletes its high-water record, and a rollout skips its step.
      */
     public void cleanUp(MemberId removedMember) throws CoordinationException {
         Optional<StoredDisruption> stored = disruptionRecord.read();
@@ -115,7 +117,8 @@ public final class MemberRemoval {
         Transaction deletion =
                 Transaction.begin().delete(keys.agent(removedMember)).delete(keys.diskSpace(removedMember));
         CoordinationException.wrap(
-                "Cannot delete the keys of member " + removedMember.hex(), () -> etcd.commit(deletion, CALL_TIMEOUT));
+                "Cannot delete the agent state of member " + removedMember.hex(),
+                () -> etcd.commit(deletion, CALL_TIMEOUT));
     }
 
     /** Returns the consequences of a removal as sentences. The view may be from before or after the removal. */

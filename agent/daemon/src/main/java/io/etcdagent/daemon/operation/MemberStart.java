@@ -58,7 +58,7 @@ public final class MemberStart {
 
     private boolean briefProgress;
     private boolean startRefused;
-    private @Nullable HarmfulStartException harmfulStart;
+    private @Nullable UnsafeStartException unsafeStart;
     private @Nullable Deadline nextStartAttempt;
     private @Nullable Deadline crashLoopDeadline;
     private @Nullable Deadline mismatchDeadline;
@@ -89,7 +89,7 @@ public final class MemberStart {
         if (nextStartAttempt != null && !nextStartAttempt.isExpired()) {
             return;
         }
-        harmfulStart = null;
+        unsafeStart = null;
         if (isKnownToBeRunning()) {
             return;
         }
@@ -97,9 +97,9 @@ public final class MemberStart {
         try {
             starter.start();
             startRefused = false;
-        } catch (HarmfulStartException e) {
-            harmfulStart = e;
-            reportHarmfulStart(e);
+        } catch (UnsafeStartException e) {
+            unsafeStart = e;
+            reportUnsafeStart(e);
         } catch (UnitException e) {
             startRefused = true;
             listener.reportProgress(
@@ -112,7 +112,7 @@ public final class MemberStart {
         briefProgress = true;
     }
 
-    private void reportHarmfulStart(HarmfulStartException cause) {
+    private void reportUnsafeStart(UnsafeStartException cause) {
         String message = "etcd was not started. " + cause.getMessage();
         if (briefProgress) {
             log.warn("{}", message);
@@ -123,8 +123,8 @@ public final class MemberStart {
     }
 
     /** Returns the preflight failure that prevented the latest start attempt, if any. */
-    Optional<HarmfulStartException> harmfulStart() {
-        return Optional.ofNullable(harmfulStart);
+    Optional<UnsafeStartException> unsafeStart() {
+        return Optional.ofNullable(unsafeStart);
     }
 
     private boolean isKnownToBeRunning() {
@@ -139,7 +139,7 @@ public final class MemberStart {
     /** Keeps etcd running and the rescue timer armed. Must be called repeatedly until the member is healthy. */
     public void ensureRunning() {
         startIfNotRunning();
-        if (harmfulStart != null) {
+        if (unsafeStart != null) {
             timer.disarmIfStarted();
         } else if (!startRefused) {
             // Not renewed after a refused start: if the agent cannot start etcd, the timer must be allowed to elapse.
@@ -159,7 +159,7 @@ public final class MemberStart {
 
     /** Like {@link #startAndAwaitHealthy}, but returns early if etcd keeps exiting or must not be started. */
     List<GateView> awaitHealthyOrCrashLoop(Deadline deadline) throws InterruptedException {
-        return await(deadline, this::ensureRunning, observation -> harmfulStart != null || isCrashLooping(observation));
+        return await(deadline, this::ensureRunning, observation -> unsafeStart != null || isCrashLooping(observation));
     }
 
     /**

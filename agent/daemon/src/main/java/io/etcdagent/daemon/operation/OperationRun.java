@@ -159,8 +159,8 @@ public final class OperationRun {
     }
 
     /**
-     * Publishes a line that a hook or etcd has written. Such a line requires the role {@code inspect}, so it must not be
-     * part of a message.
+     * Publishes a line that a hook or etcd has written. Such a line requires the role {@code inspect}, so it must not
+     * be part of a message.
      *
      * @param source the name of the hook or program
      */
@@ -354,7 +354,7 @@ public final class OperationRun {
     }
 
     /** Ends the operation with etcd down, because starting it is unsafe. The disruption record is kept. */
-    OperationResult holdDown(HarmfulStartException cause, List<String> priorFailures) {
+    OperationResult holdDown(UnsafeStartException cause, List<String> priorFailures) {
         checkpoint = checkpoint.withPhase(Phase.START).withHoldDownReason(cause.getMessage());
         store.tryWrite(checkpoint);
         timerRenewal.disarm();
@@ -394,8 +394,9 @@ public final class OperationRun {
     }
 
     /**
-     * Loads the disruption record of the local member, or of the dead member that a join replaces. The record of another operation is left unchanged until
-     * {@link #takeOverRecord}, so that it survives if this operation is aborted first.
+     * Loads the disruption record of the local member, or of the dead member that a join replaces. The record of
+     * another operation is left unchanged until {@link #takeOverRecord}, so that it survives if this operation is
+     * aborted first.
      */
     public Optional<Disruption> findRecord() throws CoordinationException {
         record = disruptionRecord
@@ -501,7 +502,10 @@ public final class OperationRun {
         return result;
     }
 
-    /** Ends an operation that has already cleaned up after a failure. If the checkpoint cannot be written, it is resumed. */
+    /**
+     * Ends an operation that has already cleaned up after a failure. If the checkpoint cannot be written, it is
+     * resumed.
+     */
     public OperationResult fail(Notice notice) {
         checkpoint = checkpoint.withState(OperationState.FAILED);
         store.tryWrite(checkpoint);

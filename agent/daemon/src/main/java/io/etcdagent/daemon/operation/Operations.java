@@ -328,7 +328,10 @@ public final class Operations implements AutoCloseable {
         wakeUp.raise();
     }
 
-    /** Blocks during the first seconds after startup or a cleanup, until the agent knows its member and its pending work. */
+    /**
+     * Blocks during the first seconds after startup or a cleanup, until the agent knows its member and its pending
+     * work.
+     */
     private void awaitReady() {
         try {
             Poller.of(time, READY_POLL_INTERVAL).await(time.after(READY_TIMEOUT), this::isDoneWaiting);

@@ -32,7 +32,7 @@ final class RebootLockOperation extends Operation {
             stop.writeRecord();
             stop.recheckAndCommit();
             // Checkpointed before the caller is notified, because the agent must find the lock after the reboot.
-            run.enterPhase(Phase.HOOK, "saving the reboot lock");
+            run.enterPhase(Phase.HOOK, "recording that this host holds the reboot lock");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
                     Notice.of("The host of " + run.node().label() + " can be rebooted now.")

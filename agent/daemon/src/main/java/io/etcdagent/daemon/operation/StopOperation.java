@@ -48,7 +48,7 @@ final class StopOperation extends Operation {
                 return lifecycle.startAndVerify(run, failure.get());
             }
             // The checkpoint remains in the running state until a start replaces it.
-            run.advance(Phase.HOOK, "saving the maintenance state");
+            run.advance(Phase.HOOK, "recording that the member is stopped for maintenance");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
                     Notice.of(run.node().label() + " is stopped for maintenance.")

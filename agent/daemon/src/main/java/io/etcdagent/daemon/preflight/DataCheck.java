@@ -115,7 +115,8 @@ final class DataCheck {
             DataDirectory data, String reason, NextStart nextStart, ClusterView cluster) {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
-                "The agent has blocked etcd from starting by creating " + data.barrierPath() + ". " + reason,
+                "etcd is blocked from starting. " + reason + " The start barrier is the directory " + data.barrierPath()
+                        + ".",
                 barrierRemedy(data, nextStart.unit(), cluster));
     }
 

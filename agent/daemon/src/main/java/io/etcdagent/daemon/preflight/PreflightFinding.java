@@ -24,7 +24,7 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
     /** The effect of a finding on the agent, most severe first. */
     public enum Severity {
         /** The start would damage the cluster or the data. Blocks starts and restarts. */
-        HARMFUL,
+        UNSAFE,
         /** The check itself failed. Blocks starts and restarts. */
         UNKNOWN,
         /** The start would fail harmlessly. Blocks restarts only. */
@@ -36,11 +36,11 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
     }
 
     public enum Kind {
-        FORCE_NEW_CLUSTER(Severity.HARMFUL),
-        VERSION_SKEW(Severity.HARMFUL),
-        NO_DATA(Severity.HARMFUL),
-        WRONG_DATA(Severity.HARMFUL),
-        START_BLOCKED(Severity.HARMFUL),
+        FORCE_NEW_CLUSTER(Severity.UNSAFE),
+        VERSION_SKEW(Severity.UNSAFE),
+        NO_DATA(Severity.UNSAFE),
+        WRONG_DATA(Severity.UNSAFE),
+        START_BLOCKED(Severity.UNSAFE),
         CHECK_FAILED(Severity.UNKNOWN),
         SETTINGS_REJECTED(Severity.FATAL),
         NOT_VALIDATED(Severity.FATAL),
@@ -63,7 +63,7 @@ public record PreflightFinding(Kind kind, String message, List<NextStep> nextSte
     }
 
     public boolean blocksStart() {
-        return severity() == Severity.HARMFUL || severity() == Severity.UNKNOWN;
+        return severity() == Severity.UNSAFE || severity() == Severity.UNKNOWN;
     }
 
     public boolean blocksRestart() {

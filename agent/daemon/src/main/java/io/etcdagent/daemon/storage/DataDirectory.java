@@ -255,8 +255,8 @@ public final class DataDirectory {
 
     /**
      * Moves the data aside, or completes that after a crash. The caller must have stopped etcd and blocked its start.
-     * {@code member} becomes {@code member.SUFFIX}, and the files of a separate WAL go into a subdirectory named SUFFIX.
-     * If that name is taken, a number is appended.
+     * {@code member} becomes {@code member.SUFFIX}, and the files of a separate WAL go into a subdirectory named
+     * SUFFIX. If that name is taken, a number is appended.
      */
     public void moveAside(String suffix) throws IOException {
         if (!Files.isDirectory(barrierPath())) {
@@ -303,7 +303,10 @@ public final class DataDirectory {
 
     // ---- staging ----
 
-    /** Returns the place for new data. It is on the same file systems as the member's data, and etcd ignores it. */
+    /**
+     * Returns the staging directory for new data. It is on the same file systems as the member's data, and etcd ignores
+     * it.
+     */
     public DataDirectory staging() {
         Path staging = directory.resolve(STAGING);
         Path stagingWal =
@@ -332,7 +335,9 @@ public final class DataDirectory {
         }
     }
 
-    /** Returns whether {@link #installStaged} has moved the old data aside. False again after {@link #deleteStaging}. */
+    /**
+     * Returns whether {@link #installStaged} has moved the old data aside. False again after {@link #deleteStaging}.
+     */
     public boolean isOldDataMoved() {
         return exists(staging().directory.resolve(OLD_DATA_MOVED));
     }
@@ -465,7 +470,9 @@ public final class DataDirectory {
         return total;
     }
 
-    /** Returns the size of the database, including a snapshot that is being received. The preallocated WAL is excluded. */
+    /**
+     * Returns the size of the database, including a snapshot that is being received. The preallocated WAL is excluded.
+     */
     public long databaseSizeInBytes() throws IOException {
         return sizeInBytes(AtomicFile.requireParent(MemberFiles.databaseFile(directory)));
     }

@@ -74,7 +74,7 @@ class HealthReporterTest {
                 degraded(threeMembers().absent(3), "etcd-agentctl remove m3"),
                 degraded(ClusterFixture.of(2).voter(3, "m2").absent(3), "--replace 8000000000000003"),
                 degraded(ClusterFixture.of(2).voter(3, "$(reboot)").absent(3), "etcd-agentctl remove 8000000000000003"),
-                degraded(threeMembers().readFails(2), M2 + " fails linearizable reads: timed out."),
+                degraded(threeMembers().readFails(2), M2 + " cannot serve linearizable reads: timed out."),
                 degraded(threeMembers().rolledBack(2), M2 + " was rolled back."),
                 degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " was rolled back."),
                 degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " is unreachable: refused."),
@@ -120,7 +120,7 @@ class HealthReporterTest {
                         threeMembers().listAge(Duration.ofSeconds(90)),
                         DEGRADED,
                         DEGRADED,
-                        "The member list was last confirmed by a quorum 90 s ago."),
+                        "The member list is stale (cached 90 s ago)."),
                 new Case(threeMembers().unreachable(1), DEGRADED, UNAVAILABLE, M1 + " is unreachable: refused."));
     }
 

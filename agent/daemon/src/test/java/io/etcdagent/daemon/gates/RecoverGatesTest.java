@@ -278,7 +278,7 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().reachable(1),
                 GateId.MEMBER_DEAD,
-                m1 + " is alive and responds with applied index " + ClusterFixture.COMMIT_INDEX,
+                m1 + " is running (applied index " + ClusterFixture.COMMIT_INDEX,
                 "systemctl stop etcd-main.service");
         assertMessages(
                 localDown().cause(DISK_FULL),
@@ -298,7 +298,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 ClusterFixture.withFailedLocalMember(1),
                 GateId.QUORUM_WITHOUT_ME,
                 "This member is the only voter, so there is no other copy of the data to recover from.",
-                "lose all later writes",
+                "lose all writes made after it",
                 "etcd-agentctl rebuild --backup FILE");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2),
@@ -324,7 +324,7 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().listAge(Duration.ofMinutes(5)),
                 GateId.CLUSTER_REACHABLE,
-                "300 s ago. Without a quorum, no member can be removed or added.",
+                "300 s ago), so no member can be removed or added.",
                 "etcd-agentctl diagnose");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),

@@ -341,7 +341,7 @@ class StopGatesTest extends AbstractGatesTest {
         assertMessages(
                 ClusterFixture.of(2),
                 GateId.QUORUM_WITHOUT_ME,
-                "2 are required. The cluster would be unavailable until this member is up again.",
+                "2 are required. The cluster would be unavailable until this member has restarted.",
                 "an outage cannot be avoided");
         ClusterFixture twoOfFiveLost = ClusterFixture.of(5).unreachable(2).unreachable(3);
         assertMessages(twoOfFiveLost, GateId.QUORUM_WITHOUT_ME, "Only 2 healthy voters would remain; 3 are required.");

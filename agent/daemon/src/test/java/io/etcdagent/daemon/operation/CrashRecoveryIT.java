@@ -180,7 +180,7 @@ class CrashRecoveryIT {
     }
 
     @Test
-    void reconcile_harmfulStart_holdsDownUntilOperatorStarts() throws Exception {
+    void reconcile_unsafeStart_holdsDownUntilOperatorStarts() throws Exception {
         simulateCrash(OperationKind.RESTART, Phase.STOP);
         unit.stopAndRefuseStarts();
         unit.setPreflight(PreflightFinding.Kind.VERSION_SKEW);

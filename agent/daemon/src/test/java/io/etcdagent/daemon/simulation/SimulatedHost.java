@@ -281,7 +281,7 @@ final class SimulatedHost {
         PreflightReport report =
                 platform.createPreflight(config).check(MemberCache.loadView(config.stateDirectory(), time));
         return checkpoints.withoutExpectedFindings(report).findings().stream()
-                .noneMatch(finding -> finding.severity() == PreflightFinding.Severity.HARMFUL);
+                .noneMatch(finding -> finding.severity() == PreflightFinding.Severity.UNSAFE);
     }
 
     // Power

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** {@code StartBarrierIT} checks the start barrier against a real etcd. */
+/** {@code StagingEtcdIT} checks the start barrier against a real etcd. */
 class DataDirectoryTest {
 
     private static final String SUFFIX = "removed-1";
@@ -57,7 +57,7 @@ class DataDirectoryTest {
         return new DataDirectory(data, Optional.of(wal), mounts);
     }
 
-    /** Stages a database and a WAL of two segments, and blocks the start. */
+    /** Stages a database and a WAL of two segments, and creates the start barrier. */
     private static void stage(DataDirectory directory) throws IOException {
         directory.createStaging();
         write(directory.staging().path().resolve("member/snap/db"), "new");

@@ -508,8 +508,8 @@ final class NospaceOperation extends Operation {
                 .withDetail("The database files shrank from " + FileSize.format(sizeBefore) + " to "
                         + FileSize.format(sizeAfter) + " in total.")
                 .withDetail("The history was compacted up to revision " + compactRevision + ".")
-                .withDetail("To prevent a recurrence, find the client that writes the most,"
-                        + " and check --auto-compaction-retention.");
+                .withDetail(
+                        "To prevent a recurrence, identify the clients with the most writes and check --auto-compaction-retention.");
         return run.finish(
                 "all test writes succeeded",
                 () -> {},

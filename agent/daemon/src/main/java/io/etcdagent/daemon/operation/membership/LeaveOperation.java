@@ -140,7 +140,8 @@ final class LeaveOperation extends MembershipOperation {
             oldData = data.findMovedAside(suffix);
         } catch (IOException | UnitException e) {
             releaseCluster();
-            return unfinished(run.node().label() + " was removed, but cannot be shut down: " + e.getMessage());
+            return unfinished(
+                    run.node().label() + " was removed, but this host cannot be cleaned up: " + e.getMessage());
         }
         Notice notice = Notice.of(run.node().label() + " has left the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster, member))
@@ -157,12 +158,14 @@ final class LeaveOperation extends MembershipOperation {
                 .withNext(
                         MemberAdvice.joinStep(remainingCluster.servingVoters()).withPurpose("To rejoin the cluster"));
         return run.finish(
-                "deleting the member's keys and the disruption record",
+                "deleting the member's agent state and the disruption record",
                 () -> services.removal().cleanUp(member),
                 OperationResult.of(OperationState.SUCCEEDED, notice));
     }
 
-    /** Deletes the disruption record early, so that a problem on a host that is no longer a member blocks no restart. */
+    /**
+     * Deletes the disruption record early, so that a problem on a host that is no longer a member blocks no restart.
+     */
     private void releaseCluster() {
         try {
             services.removal().cleanUp(member);

@@ -74,7 +74,9 @@ abstract class MembershipOperation extends Operation {
         }
     }
 
-    /** Like {@link #removeMember}, after an interruption. The removal is not repeated, because its gates are outdated. */
+    /**
+     * Like {@link #removeMember}, after an interruption. The removal is not repeated, because its gates are outdated.
+     */
     final Optional<ClusterView> resumeRemoval(MemberId member) throws OperationAbortedException {
         return confirmRemoval(member, "The operation was interrupted before the member was removed.");
     }

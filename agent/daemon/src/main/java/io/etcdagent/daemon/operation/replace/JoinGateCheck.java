@@ -39,8 +39,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Evaluates the gates of one join. The cluster is observed through the request's endpoint, so the result does not depend
- * on whether the agent has switched to it. Not thread-safe.
+ * Evaluates the gates of one join. The cluster is observed through the request's endpoint, so the result does not
+ * depend on whether the agent has switched to it. Not thread-safe.
  */
 final class JoinGateCheck implements OperationGates {
 
@@ -74,7 +74,7 @@ final class JoinGateCheck implements OperationGates {
     private final GateCheck stopGates;
     private final JoinProcedure.Services services;
 
-    /** The confirmed cluster or, if the request names none, the one that the endpoint led to first. */
+    /** The confirmed cluster or, if the request specifies none, the first one that was found at the endpoint. */
     private @Nullable String expectedClusterId;
 
     private @Nullable SlowChecks slowChecks;
@@ -204,7 +204,7 @@ final class JoinGateCheck implements OperationGates {
                         .isPresent();
     }
 
-    /** Thrown if the endpoint does not lead to the cluster to join. */
+    /** Thrown if the endpoint is unreachable or does not belong to the cluster to join. */
     private static final class UnusableEndpointException extends Exception {
 
         private static final long serialVersionUID = 1;
@@ -248,7 +248,7 @@ final class JoinGateCheck implements OperationGates {
                 .build();
     }
 
-    /** Keeps a request from making the agent of a working member send its etcd password to an arbitrary address. */
+    /** Prevents a caller from using the agent of an active member to send its etcd password to an arbitrary address. */
     private static void refuseIfServingOtherCluster(ClusterView followed, URI endpoint)
             throws UnusableEndpointException {
         Member local = followed.localMember().filter(followed::isServing).orElse(null);

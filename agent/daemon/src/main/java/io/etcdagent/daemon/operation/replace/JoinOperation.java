@@ -12,7 +12,6 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.ClusterObserver;
-import io.etcdagent.daemon.operation.HarmfulStartException;
 import io.etcdagent.daemon.operation.JoinPlan;
 import io.etcdagent.daemon.operation.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.LocalEtcd;
@@ -26,6 +25,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.operation.replace.JoinGateCheck.Evaluation;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
 import io.etcdagent.daemon.storage.DataDirectory;
@@ -52,7 +52,8 @@ import java.util.stream.Stream;
  *
  * <ul>
  *   <li>The gates are checked before the agent switches to that cluster, and again under its lock.
- *   <li>A failure is undone as long as the new member is not a voter. After that, the join is retried until it succeeds.
+ *   <li>A failure is undone as long as the new member is not a voter. After that, the join is retried until it
+ *       succeeds.
  *   <li>An undo is not checkpointed. If it is interrupted, the join is attempted again.
  * </ul>
  */
@@ -136,7 +137,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     private void reportCluster(ClusterView cluster) {
         MemberList list = cluster.members().orElseThrow();
         run.events().setTargetCluster(list.clusterId());
-        run.reportProgress("cluster " + list.clusterId().hex() + " has these members:");
+        run.reportProgress("members of cluster " + list.clusterId().hex() + ":");
         for (Member member : list.members().stream()
                 .sorted(Comparator.comparing(Member::name))
                 .toList()) {
@@ -230,14 +231,14 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
             return replacement.unfinishedResult("Cannot restore the disruption record: " + e.getMessage());
         }
         ClusterView cluster = observer.observeCluster();
-        Optional<Member> revivedMember = replacement
+        Optional<Member> runningMember = replacement
                 .plan()
                 .removed()
                 .flatMap(cluster::find)
                 .filter(member -> !member.learner() && cluster.liveness(member) == Liveness.ALIVE);
-        if (revivedMember.isPresent()) {
+        if (runningMember.isPresent()) {
             return replacement.handleFailure(
-                    revivedMember.get().label() + " was to be removed as a dead member, but is running again.");
+                    runningMember.get().label() + " was considered dead, but is running again.");
         }
         return replacement.resume();
     }
@@ -311,7 +312,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         }
     }
 
-    /** A failure ends the join, because retrying would keep the record and so block the repair of another member. */
+    /** A failure ends the join, because retrying would keep the record and block the repair of another member. */
     private OperationResult removeLiveMember(ReplacedMember member, OperationResult result, boolean dataMatches)
             throws InterruptedException {
         String error = "the new member's data has not been verified";
@@ -322,7 +323,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 services.removal().remove(run, member.memberId());
                 return result.withNotice(result.notice()
                         .withDetail(member.label() + " was removed.")
-                        .withNext(new NextStep("To keep its etcd from restarting", "etcd-agentctl leave --yes")
+                        .withNext(new NextStep("To prevent its etcd from restarting", "etcd-agentctl leave --yes")
                                 .on(member.host())));
             } catch (EtcdException e) {
                 error = e.getMessage();
@@ -376,7 +377,10 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 notice.withNext("After fixing the cause", "etcd-agentctl join " + retryEndpoint(cluster)));
     }
 
-    /** Returns etcd and the agent to their previous state, as far as that is safe. Returns what remains different. */
+    /**
+     * Returns etcd and the agent to their previous state, as far as that is safe. Returns a description of what was not
+     * restored.
+     */
     private List<String> restoreHost() throws IOException, UnitException, OperationStoreException {
         DataDirectory data = services.memberData().directory();
         List<Path> oldDataPaths = services.memberData().findMovedAside(run.checkpoint());
@@ -390,7 +394,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         if (!restorable) {
             return Stream.concat(
                             Stream.of(
-                                    "etcd cannot start until a join succeeds, so that it does not form a cluster of its own."),
+                                    "etcd cannot start until a join succeeds, so that it does not bootstrap a new cluster."),
                             oldDataPaths.stream().map(path -> "The old data was preserved: " + path))
                     .toList();
         }
@@ -402,7 +406,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 lifecycle.starter().start();
             }
             return List.of();
-        } catch (HarmfulStartException e) {
+        } catch (UnsafeStartException e) {
             return List.of("etcd was stopped and cannot be started safely: " + e.getMessage());
         }
     }

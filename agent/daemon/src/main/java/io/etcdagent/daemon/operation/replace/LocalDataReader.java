@@ -17,10 +17,14 @@ import java.nio.file.Path;
 import java.util.Optional;
 import java.util.OptionalLong;
 
-/** Determines whose data is in the data directory, and whether clients have written to it. Works while etcd runs. */
+/**
+ * Determines which member owns the data directory, and whether it contains client data. Works while etcd is running.
+ */
 final class LocalDataReader {
 
-    /** The agent's own keys never take this much space, and listing the keys of a larger file needs too much memory. */
+    /**
+     * The agent's own keys never use this much space, and listing the keys of a larger file would use too much memory.
+     */
     private static final long MAX_LISTED_BYTES = 64L << 20;
 
     private LocalDataReader() {}
@@ -57,14 +61,14 @@ final class LocalDataReader {
             throws IOException, CorruptionException {
         MvccStore.Info info = store.info();
         if (info.usedBytes() > MAX_LISTED_BYTES) {
-            return Optional.of("its database has " + FileSize.format(info.usedBytes()));
+            return Optional.of("database size " + FileSize.format(info.usedBytes()));
         }
         long keyCount = store.keys(OptionalLong.empty(), new byte[0]).keys().stream()
                 .filter(key -> !new String(key.name(), StandardCharsets.UTF_8).startsWith(keys.prefix() + "/"))
                 .count();
         if (keyCount > 0) {
-            return Optional.of(keyCount + (keyCount == 1 ? " key" : " keys") + " up to revision " + info.revision());
+            return Optional.of(keyCount + (keyCount == 1 ? " key" : " keys") + " at revision " + info.revision());
         }
-        return info.users() + info.roles() > 0 ? Optional.of("it has users or roles") : Optional.empty();
+        return info.users() + info.roles() > 0 ? Optional.of("users or roles") : Optional.empty();
     }
 }

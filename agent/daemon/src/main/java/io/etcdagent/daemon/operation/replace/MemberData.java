@@ -33,11 +33,13 @@ public class MemberData {
     static final long MARGIN_BYTES = 256L << 20;
 
     private static final String UNKNOWN_DIRECTORY = "cannot determine etcd's data directory";
+
     private final Optional<DataDirectory> directory;
     private final Path stateDirectory;
 
     /**
      * Creates an instance without accessing the disk.
+     *
      * @param directory etcd's data directory, or empty if etcd's settings are unavailable
      * @param stateDirectory the agent's state directory, which must exist; snapshots are stored below it
      */
@@ -57,7 +59,7 @@ public class MemberData {
 
     /** Like {@link #check(long)}, for a join, which takes no snapshot. */
     DataState checkWithoutSnapshot(long maxDbSize) {
-        return check(maxDbSize, 0, "After fixing this, repeat the command.");
+        return check(maxDbSize, 0, "After fixing this, retry the command.");
     }
 
     private DataState check(long maxDbSize, long snapshotBytes, String remedy) {
@@ -103,7 +105,10 @@ public class MemberData {
                 .orElse(List.of());
     }
 
-    /** Removes the start barrier if the operation has created it. A failure is only logged, because the preflight reports it. */
+    /**
+     * Removes the start barrier if the operation has created it. A failure is only logged, because the preflight
+     * reports it.
+     */
     void removeBarrier(String operationId) {
         try {
             if (directory.isPresent() && directory.get().isStartBlockedBy(operationId)) {
@@ -115,8 +120,8 @@ public class MemberData {
     }
 
     /**
-     * Installs the staged data of a replacement that was interrupted while doing so. This needs no quorum, and makes the
-     * data available to a rebuild, for which it may be the latest copy.
+     * Installs the staged data of a replacement that was interrupted while doing so. This needs no quorum, and makes
+     * the data available to a rebuild, for which it may be the latest copy.
      */
     void completeInstallation(OperationCheckpoint checkpoint) {
         try {
@@ -171,6 +176,7 @@ public class MemberData {
 
     /**
      * Takes and verifies a snapshot of a member, and stores it where only the agent's user can read it.
+     *
      * @param name the file name without its extension
      * @param onProgress called whenever data is received
      */

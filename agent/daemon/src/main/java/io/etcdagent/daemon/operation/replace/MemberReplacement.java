@@ -44,11 +44,12 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The irreversible part of a recovery or a join: removes the dead member, if any, and adds a new one, which copies its
- * data from the other members. Every step is idempotent, so a restarted agent can resume at the phase in the checkpoint.
+ * data from the other members. Every step is idempotent, so a restarted agent can resume at the phase in the
+ * checkpoint.
  *
  * <ul>
  *   <li>From {@link Phase#REMOVE} until the new data is installed, a start barrier makes the unit exit, whoever starts
- *       it. It therefore never bootstraps a cluster, and never runs beside the {@link StagingEtcd}.
+ *       it. It therefore never bootstraps a cluster, and never runs at the same time as the {@link StagingEtcd}.
  *   <li>The old data stays in place until the new data is complete.
  *   <li>A member never loses its log: the leader assumes that a member keeps the entries it has acknowledged, and
  *       crashes it otherwise. After an interrupted bootstrap, the learner is removed before its data is deleted.
@@ -65,7 +66,9 @@ final class MemberReplacement {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
     private static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
 
-    /** The staging etcd exits if it asks a peer that has not applied its addition yet, so it gets several attempts. */
+    /**
+     * The staging etcd exits if it contacts a peer that has not applied its addition yet, so it gets several attempts.
+     */
     private static final int MAX_STAGING_STARTS = 5;
 
     private static final Duration STAGING_RETRY_DELAY = Duration.ofSeconds(1);
@@ -185,13 +188,13 @@ final class MemberReplacement {
             blockStartIfEmpty();
         } catch (IOException e) {
             // The next step places the barrier again and reports a failure.
-            log.warn("Cannot block the start of etcd: {}", e.toString());
+            log.warn("Cannot create the start barrier: {}", e.toString());
         }
         try {
             run.advanceDurably(
                     Phase.REMOVE,
                     plan.removed().isEmpty()
-                            ? "stopping etcd and blocking its start"
+                            ? "stopping etcd and preventing it from starting"
                             : "removing the dead member from the cluster");
             run.takeOverRecord();
         } catch (OperationStoreException | CoordinationException e) {
@@ -242,8 +245,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Returns the member that was added for this node. It is also looked up by peer URL, because the response to the addition
-     * may have been lost.
+     * Returns the member that was added for this node. It is also looked up by peer URL, because the response to the
+     * addition may have been lost.
      */
     private Optional<Member> findNewMember(ClusterView cluster) {
         return plan().added()
@@ -260,7 +263,7 @@ final class MemberReplacement {
     }
 
     /**
-     * Gives this node the data of a new member, and removes the start barrier.
+     * Replaces the local data with that of a new member, and removes the start barrier.
      *
      * @return the down voters that prevent adding the member, or an empty list on success
      */
@@ -275,7 +278,8 @@ final class MemberReplacement {
             removeDeadMember();
             advanceDurably(Phase.ADD, "adding this node to the cluster");
             removeInterruptedLearner(data);
-            // Read before the addition. Without learners, a second member takes the quorum until it has started.
+            // Read before the addition. Without learners, a cluster of one loses its quorum until the second member has
+            // started.
             String initialCluster = awaitContext().initialCluster();
             List<Member> downVoters = addNewMember();
             if (!downVoters.isEmpty()) {
@@ -319,7 +323,7 @@ final class MemberReplacement {
                 .withNext("To follow the progress", "etcd-agentctl status");
         if (plan().added().isPresent() && !isBefore(Phase.PROMOTE)) {
             notice = notice.withNext(new NextStep(
-                            "To give up, remove the new member through a healthy one",
+                            "To abort, remove the new member by running on a healthy host",
                             "etcdctl member remove " + plan().added().get().hex())
                     .optional());
         }
@@ -328,7 +332,7 @@ final class MemberReplacement {
 
     // ---- remove the dead member ----
 
-    /** Fails if an operator has removed the new member, who may have replaced this host in the meantime. */
+    /** Fails if the new member was removed. An operator may have replaced this host in the meantime. */
     private void requireNotRemoved() throws RetryLaterException, InterruptedException {
         if (awaitContext().wasNewMemberRemoved(plan())) {
             throw new RetryLaterException(run.node().label() + " was removed from the cluster while joining.");
@@ -336,8 +340,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Returns whether the local data already belongs to the new member, in which case the recovery continues with it. An
-     * operator may have replaced the dead member manually while the agent was down.
+     * Returns whether the local data already belongs to the new member, in which case the recovery continues with it.
+     * An operator may have replaced the dead member manually while the agent was down.
      */
     private boolean hasJoined(DataDirectory data) throws RetryLaterException, IOException, InterruptedException {
         Member member = awaitContext().newMember(plan()).orElse(null);
@@ -392,7 +396,6 @@ final class MemberReplacement {
     /** Removes the dead member. The caller has just checked the gates. */
     private void removeDeadMember() throws RetryLaterException, InterruptedException {
         ReplacementPlan plan = plan();
-
         retry("remove the dead member", () -> {
             Optional<Member> deadMember = awaitContext().memberToRemove(plan);
             if (deadMember.isPresent()) {
@@ -443,8 +446,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Removes a learner that has already run. etcd cannot reliably resume on a WAL that does not contain the member list
-     * yet, so the bootstrap starts over with a new learner.
+     * Removes a learner that has already run. etcd cannot reliably resume on a WAL that does not contain the member
+     * list yet, so the bootstrap starts over with a new learner.
      */
     private void removeInterruptedLearner(DataDirectory data)
             throws RetryLaterException, IOException, InterruptedException {
@@ -500,14 +503,16 @@ final class MemberReplacement {
                 }
                 if (attempt == MAX_STAGING_STARTS
                         || data.staging().readMetadata().isPresent()) {
-                    throw stagingFailure("The temporary etcd that copies the data has exited.", instance);
+                    throw stagingFailure("The temporary etcd exited while copying the data.", instance);
                 }
             }
             sleep(STAGING_RETRY_DELAY);
         }
     }
 
-    /** Returns false if etcd exits first. There is no overall timeout, because the time depends on the database size. */
+    /**
+     * Returns false if etcd exits first. There is no overall timeout, because the time depends on the database size.
+     */
     private boolean awaitReady(StagingEtcd.Instance instance)
             throws RetryLaterException, IOException, InterruptedException {
         long maxBytes = memberData.sizeBytes();
@@ -582,8 +587,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Returns how long a learner must keep responding before its promotion. The second voter becomes part of every quorum, so
-     * a unit that fails soon after its start would take the cluster down.
+     * Returns how long a learner must keep responding before its promotion. The second voter becomes part of every
+     * quorum, so a unit that fails soon after its start would take the cluster down.
      */
     private Duration settleTimeBeforePromotion(ClusterView cluster) {
         int voters = cluster.members().map(list -> list.voters().size()).orElse(1);

@@ -46,7 +46,7 @@ public final class PeerCheck {
 
     /**
      * Checks everything that can be checked before this host is a member: etcd can bind its peer address, and each
-     * peer responds to a request with etcd's peer certificate. A peer also verifies that the certificate names the
+     * peer responds to a request with etcd's peer certificate. A peer also verifies that the certificate includes the
      * source address (client/pkg/transport/listener_tls.go).
      *
      * @param etcdDown whether the peer port must be free
@@ -95,7 +95,7 @@ public final class PeerCheck {
                 .map(failure -> switch (failure) {
                     case SERVER_EXPIRED -> "its peer certificate has expired";
                     case SERVER_UNTRUSTED ->
-                        "its peer certificate is not from a CA in this host's peer-trusted-ca-file";
+                        "its peer certificate is not signed by a CA in this host's peer-trusted-ca-file";
                     case CLIENT_REJECTED, STALE_CA -> "it rejects this host's peer certificate";
                     case SERVER_INVALID, NOT_TLS -> String.valueOf(e.getMessage());
                 })

@@ -221,7 +221,8 @@ final class RebuildOperation extends Operation {
     private static String describeLoss(RebuildEvidence evidence) {
         long entries = evidence.context().lag().entries()
                 + (evidence.context().wal() instanceof WalState.Backlog backlog ? backlog.committed() : 0);
-        return "all later writes are lost" + (entries == 0 ? "" : " (at least " + entries + " entries)");
+        return "writes after the restored revision are lost"
+                + (entries == 0 ? "" : " (at least " + entries + " entries)");
     }
 
     /** Checks that the staged data is still current. It may be arbitrarily old if the agent was restarted. */

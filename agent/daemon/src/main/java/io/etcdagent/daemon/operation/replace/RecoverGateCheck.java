@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
 /** Evaluates the gates of one recovery. Not thread-safe. */
 final class RecoverGateCheck implements OperationGates {
 
-    /** Bounds the wait for a quiet moment between two runs of an etcd that systemd keeps restarting. */
+    /** Limits the wait for the interval between two invocations of an etcd that is in a restart loop. */
     private static final Duration RESTART_LOOP_TIMEOUT = Duration.ofSeconds(10);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
@@ -82,7 +82,10 @@ final class RecoverGateCheck implements OperationGates {
         return evaluate(request, observation, lockState, recordState, diagnose(observation));
     }
 
-    /** Leaves the decision about a unit in a restart loop to {@link #evaluateUnderLock}, which can wait for a stable state. */
+    /**
+     * Leaves the decision about a unit in a restart loop to {@link #evaluateUnderLock}, which can wait for a stable
+     * state.
+     */
     @Override
     public List<GateView> failedGates(OperationRequest request) {
         List<GateView> failedGates = Gate.failed(dryRun(request));
@@ -96,7 +99,8 @@ final class RecoverGateCheck implements OperationGates {
     /**
      * {@inheritDoc}
      *
-     * <p>In a restart loop, etcd briefly listens and writes to its data before it fails again. An evaluation that overlaps such a run sees a live member or changed files, so it is repeated between two runs.
+     * <p>In a restart loop, etcd briefly listens and writes to its data before it fails again. An evaluation that
+     * overlaps such an invocation sees a live member or changed files, so it is repeated between two invocations.
      */
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
@@ -141,7 +145,8 @@ final class RecoverGateCheck implements OperationGates {
 
     /**
      * Evaluates the gates in a rebuilt cluster that the agent has not switched to yet. That cluster's lock and
-     * disruption record are checked after the switch. The local etcd may still be running: it belongs to the old cluster, which has no quorum, and is stopped before the switch.
+     * disruption record are checked after the switch. The local etcd may still be running: it belongs to the old
+     * cluster, which has no quorum, and is stopped before the switch.
      */
     List<GateView> evaluateBeforeJoining(OperationRequest request, ClusterView rebuiltView, FailureCause cause) {
         HealthObservation localObservation = observer.observe();

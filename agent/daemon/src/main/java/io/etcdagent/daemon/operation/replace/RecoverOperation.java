@@ -194,7 +194,8 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     }
 
     /**
-     * Stops a local member of the old cluster. That cluster has no quorum to lose, and the member would help it to regain one.
+     * Stops a local member of the old cluster. That cluster has no quorum to lose, and the member would help it to
+     * regain one.
      */
     private void stopOldMember() throws OperationAbortedException {
         run.enterPhase(Phase.CHECK, "the cluster was rebuilt on another host");
@@ -210,7 +211,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         try {
             replacement.blockStartIfEmpty();
         } catch (IOException e) {
-            throw OperationAbortedException.failed("Cannot block the start of etcd", e);
+            throw OperationAbortedException.failed("Cannot create the start barrier", e);
         }
     }
 
@@ -448,7 +449,6 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         plan.removed()
                 .ifPresent(deadId -> events.enterPhase(
                         Phase.REMOVE, "would remove member " + deadId.hex() + " from the cluster (irreversible)"));
-
         events.enterPhase(
                 Phase.ADD,
                 plan.added()

@@ -7,7 +7,6 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.Coordination;
-import io.etcdagent.daemon.operation.HarmfulStartException;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.MemberLifecycle;
@@ -17,6 +16,7 @@ import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ResumableProcedure;
+import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
@@ -96,7 +96,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         if (run.checkpoint().mayHaveStoppedEtcd() && !run.wasKeptDown()) {
             try {
                 lifecycle.starter().start();
-            } catch (HarmfulStartException e) {
+            } catch (UnsafeStartException e) {
                 return withEtcdDown(run.undo(reason), e);
             } catch (UnitException e) {
                 // systemd may still stop the unit. Crash recovery undoes the rest once a start is accepted.
@@ -107,7 +107,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     }
 
     /** Replaces the summary of an undone operation, which would otherwise claim that nothing was changed. */
-    private OperationResult withEtcdDown(OperationResult result, HarmfulStartException cause) {
+    private OperationResult withEtcdDown(OperationResult result, UnsafeStartException cause) {
         String summary = kind().displayName() + " " + result.state().wireName() + ". etcd was stopped and stays down.";
         return result.withNotice(
                 new Notice(summary, result.notice().details(), result.notice().next())

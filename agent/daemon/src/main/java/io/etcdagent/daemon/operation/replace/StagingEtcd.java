@@ -29,8 +29,8 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Runs a short-lived etcd that joins the cluster as the new local member and writes its data to the staging directory.
- * etcd ignores all {@code initial-*} settings once it has a WAL (embed/etcd.go), so the unit can then start on that data
- * with its settings unchanged, however it receives them.
+ * etcd ignores all {@code initial-*} settings once it has a WAL (embed/etcd.go), so the unit can then start on that
+ * data with its settings unchanged, whether they come from flags, variables or a config file.
  *
  * <p>The process is a child of the agent, and systemd kills it with the agent. It gets only the settings that it needs
  * to replicate from its peers. It serves no clients: its only client listener is a socket in the staging directory.
@@ -41,7 +41,7 @@ public final class StagingEtcd {
     private static final int MAX_LOG_LINES = 200;
     private static final int MAX_LINE_BYTES = 4096;
 
-    /** Passed as variables, because etcd ignores the variables that its version does not know. */
+    /** Passed as environment variables, because etcd ignores unknown variables but rejects unknown flags. */
     private static final List<String> COPIED_SETTINGS = List.of(
             "name",
             "listen-peer-urls",
@@ -58,7 +58,7 @@ public final class StagingEtcd {
             "feature-gates",
             "unsupported-arch");
 
-    private static final List<String> COPIED_SWITCHES = List.of(
+    private static final List<String> COPIED_BOOLEAN_SETTINGS = List.of(
             "peer-client-cert-auth",
             "peer-auto-tls",
             "experimental-set-member-localaddr",
@@ -84,7 +84,7 @@ public final class StagingEtcd {
     /**
      * Creates an instance without performing any I/O.
      *
-     * @param member the settings that the agent works with, or empty if they are unavailable
+     * @param member the settings that the agent has loaded, or empty if they are unavailable
      */
     public StagingEtcd(NextStartReader reader, Optional<LocalMember> member, ProcessLauncher launcher) {
         this.reader = reader;
@@ -174,7 +174,7 @@ public final class StagingEtcd {
                 .forEach(name -> settings.put(name, unit.get(name).orElseThrow().value()));
         CONFIG_FILE_FLAGS.forEach(
                 (key, flag) -> unit.get(key).ifPresent(setting -> settings.put(flag, setting.value())));
-        COPIED_SWITCHES.stream().filter(unit::isEnabled).forEach(name -> settings.put(name, "true"));
+        COPIED_BOOLEAN_SETTINGS.stream().filter(unit::isEnabled).forEach(name -> settings.put(name, "true"));
         PEER_FILES.forEach(name -> unit.path(name)
                 .ifPresent(file -> settings.put(name, file.value().toString())));
         settings.put("wal-dir", staging.walPath().toString());
@@ -222,7 +222,8 @@ public final class StagingEtcd {
 
         private void readOutput() throws IOException {
             byte[] buffer = new byte[MAX_LINE_BYTES];
-            // Output that arrives meanwhile is left for the next call, so that continuous output cannot block this one.
+            // Output that arrives during this call is left for the next call, so that continuous output cannot block
+            // this one.
             for (int remaining = output.available(); remaining > 0; ) {
                 int count = output.read(buffer);
                 remaining = count < 0 ? 0 : remaining - count;
@@ -252,7 +253,7 @@ public final class StagingEtcd {
         }
 
         /**
-         * Kills etcd if it is still running. Its data survives that as it would survive a crash.
+         * Kills etcd if it is still running. This is safe, because etcd's data survives a crash.
          *
          * @throws IOException if the process does not exit, in which case its data must not be moved
          */

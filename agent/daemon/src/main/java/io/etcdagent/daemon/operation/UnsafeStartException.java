@@ -2,14 +2,14 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.protocol.GateView;
 
-/** Thrown when etcd is not started because that would harm the cluster or its data. Retrying does not help. */
-public final class HarmfulStartException extends Exception {
+/** Thrown when etcd is not started because the start would endanger the cluster or its data. Retrying does not help. */
+public final class UnsafeStartException extends Exception {
 
     private static final long serialVersionUID = 1;
 
     private final transient GateView gate;
 
-    HarmfulStartException(GateView gate) {
+    UnsafeStartException(GateView gate) {
         this.gate = gate;
     }
 
