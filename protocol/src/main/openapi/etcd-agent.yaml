@@ -487,7 +487,8 @@ paths:
       summary: Resume a paused rollout
       description: |
         Failed members are retried. When retrying this request after a lost response, set `pausedSince` to avoid
-        resuming a later pause caused by a new failure. Takes no query parameters.
+        resuming a later pause caused by a new failure. A rollout with a hook is refused with 409 unless this agent's
+        cluster key authenticates it. Takes no query parameters.
       requestBody:
         required: true
         content:
@@ -1200,7 +1201,8 @@ components:
          not-a-member, no-client-data, can-add-learner, unique-member, peer-connectivity, no-quorum, members-lost,
          data-source, intact-data, wal-applied, latest-data, confirmed, host-lost, remaining-quorum, peer-url,
          peer-listener, nospace-active, no-other-alarm,
-         all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, no-other-rollout]
+         all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, cluster-key,
+         no-other-rollout]
 
     RetryOption:
       description: An etcd-agentctl option that lets the same command pass a gate.
@@ -1357,6 +1359,9 @@ components:
         host: { type: string }
         agentVersion: { type: string }
         since: { type: string, format: date-time }
+        clusterKeyId:
+          type: string
+          description: The fingerprint of the agent's cluster key. Absent if the agent has no usable key.
 
     OperationRequest:
       type: object

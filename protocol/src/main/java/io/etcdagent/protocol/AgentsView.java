@@ -1,5 +1,6 @@
 package io.etcdagent.protocol;
 
+import org.jspecify.annotations.Nullable;
 import io.avaje.jsonb.Json;
 import java.util.List;
 
@@ -7,7 +8,11 @@ import java.util.List;
 @Json
 public record AgentsView(List<AgentView> agents) {
 
-    /** A live agent, as registered in etcd. */
+    /**
+     * A live agent, as registered in etcd.
+     *
+     * @param clusterKeyId the fingerprint of the agent's cluster key, or null if it has no usable key
+     */
     @Json
-    public record AgentView(String memberId, String memberName, String host, String agentVersion, String since) {}
+    public record AgentView(String memberId, String memberName, String host, String agentVersion, String since, @Nullable String clusterKeyId) {}
 }

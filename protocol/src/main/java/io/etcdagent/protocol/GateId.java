@@ -77,6 +77,7 @@ public enum GateId implements WireEnum {
     EVERY_MEMBER_HEALTHY,
     EVERY_AGENT_PRESENT,
     HOOK_RUNNABLE,
+    CLUSTER_KEY,
     NO_OTHER_ROLLOUT;
 
     /** Returns the gate with the given wire name, or empty if this version has no such gate. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.api.AgentRoutes;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.config.AgentConfig;
@@ -95,6 +96,7 @@ final class Agent implements AutoCloseable {
                 new NodeIdentity(readHostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
                 unit,
                 platform.createHooks(config, stateDirectory),
+ () -> ClusterKey.read(platform.clusterKeyFile()),
                 platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
                 BootId::read,
                 new GrpcConnections(threads.eventLoop, threads.socketType, threads.probeExecutor, tls, credentials),

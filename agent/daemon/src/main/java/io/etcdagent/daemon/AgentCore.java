@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
@@ -230,6 +231,7 @@ public final class AgentCore implements AutoCloseable {
                 config.verifyTimeout(),
                 time,
                 state.endedRollouts(),
+ new RolloutAuthorizer(host.clusterKey(), state.authorizationLedger(), time),
                 config.gateTimeout());
     }
 

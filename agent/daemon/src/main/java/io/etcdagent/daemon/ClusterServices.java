@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.cluster.ClusterProbe;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
@@ -226,6 +227,7 @@ public final class ClusterServices {
                         node.memberName(),
                         identity.host(),
                         identity.agentVersion(),
-                        startedAt.toString()));
+                        startedAt.toString(),
+ host.clusterKey().find().map(ClusterKey::id).orElse(null)));
     }
 }

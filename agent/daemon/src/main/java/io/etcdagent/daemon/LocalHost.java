@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -18,6 +19,7 @@ public record LocalHost(
         NodeIdentity identity,
         EtcdUnit unit,
         Hooks hooks,
+        ClusterKey.Source clusterKey,
         Preflight preflight,
         UnitHistory.BootIdSource bootIdSource,
         EtcdConnections connections,

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.rollout.AuthorizationLedger;
 import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.OperationStore;
@@ -15,7 +16,8 @@ public record LocalState(
         OperationStore operationStore,
         MemberCache memberCache,
         OperationHistory operationHistory,
-        EndedRollouts endedRollouts) {
+        EndedRollouts endedRollouts,
+ AuthorizationLedger authorizationLedger) {
 
     /** Loads the state that a previous agent process saved in {@code directory}. */
     public static LocalState load(Path directory, OperationStore operationStore, Time time) {
@@ -24,6 +26,7 @@ public record LocalState(
                 operationStore,
                 new MemberCache(directory, time),
                 new OperationHistory(directory.resolve("operations"), time),
-                new EndedRollouts(Optional.of(new AtomicFile(directory.resolve("ended-rollouts")))));
+                new EndedRollouts(Optional.of(new AtomicFile(directory.resolve("ended-rollouts")))),
+ new AuthorizationLedger(Optional.of(directory.resolve("authorization.json")), time.now()));
     }
 }

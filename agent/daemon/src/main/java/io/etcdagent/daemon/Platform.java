@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.UnitHistory;
@@ -44,6 +45,11 @@ public class Platform {
     /** Returns the environment file of the agent's service. */
     Path defaultsFile() {
         return Path.of("/etc/default/etcd-agent");
+    }
+
+    /** Returns the file of the key that authenticates rollouts with a hook. */
+    protected Path clusterKeyFile() {
+        return ClusterKey.FILE;
     }
 
     /** Reads the configuration of the local member from its unit. */

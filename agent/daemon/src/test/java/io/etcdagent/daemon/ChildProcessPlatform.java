@@ -37,7 +37,7 @@ import org.slf4j.LoggerFactory;
  * Runs etcd and the hooks as child processes of the agent, so that tests and the quickstart need neither systemd nor root.
  *
  * <p>{@link AgentProgram#ETCD_DIRECTORY_VARIABLE} names a directory that contains the binary ({@code etcd}), its environment
- * ({@code etcd.env}), its log ({@code etcd.log}) and the hook directories.
+ * ({@code etcd.env}), its log ({@code etcd.log}), the cluster key and the hook directories.
  */
 class ChildProcessPlatform extends Platform {
 
@@ -58,6 +58,11 @@ class ChildProcessPlatform extends Platform {
     private static Path requiredPath(Map<String, String> environment, String variable) {
         return Path.of(Objects.requireNonNull(environment.get(variable), variable + " is not set"))
                 .toAbsolutePath();
+    }
+
+    @Override
+    protected Path clusterKeyFile() {
+        return directory.resolve("cluster.key");
     }
 
     @Override

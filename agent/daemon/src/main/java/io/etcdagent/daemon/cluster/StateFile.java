@@ -17,7 +17,7 @@ import org.slf4j.LoggerFactory;
  *
  * @param <T> the content type, which must be a public record because its fields are validated by reflection
  */
-final class StateFile<T extends Record> {
+public final class StateFile<T extends Record> {
 
     private static final Logger log = LoggerFactory.getLogger(StateFile.class);
 
@@ -25,7 +25,7 @@ final class StateFile<T extends Record> {
     private final Class<T> type;
     private final DedupLogger writeLog = new DedupLogger(log);
 
-    StateFile(Path path, Class<T> type) {
+    public StateFile(Path path, Class<T> type) {
         this.file = new AtomicFile(path);
         this.type = type;
     }
@@ -39,7 +39,7 @@ final class StateFile<T extends Record> {
      *
      * @param parser may throw any {@link RuntimeException} on invalid content
      */
-    <R> Optional<R> read(Function<T, R> parser) {
+    public <R> Optional<R> read(Function<T, R> parser) {
         try {
             Optional<String> text = file.read();
             return text.isEmpty()
@@ -60,7 +60,7 @@ final class StateFile<T extends Record> {
      * @param consequence a sentence for the log that describes the effect of a failed write
      * @return whether the write succeeded
      */
-    boolean write(T content, String consequence) {
+    public boolean write(T content, String consequence) {
         try {
             file.write(VersionedJson.write(content));
             writeLog.reset();

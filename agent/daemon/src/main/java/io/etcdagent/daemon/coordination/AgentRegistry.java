@@ -30,7 +30,7 @@ public final class AgentRegistry implements AutoCloseable {
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(500);
 
     /**
-     * Limits how long it takes to detect that the local member was replaced. Must be shorter than the time for which a
+     * Limits how long it takes to detect that the local member or the cluster key was replaced. Must be shorter than the time for which a
      * new rollout waits for missing agents.
      */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(3);
@@ -45,7 +45,7 @@ public final class AgentRegistry implements AutoCloseable {
 
     // Written by the loop thread and, once that thread has stopped, by the thread that calls close().
     private volatile @Nullable LeaseId lease;
-    private @Nullable String registeredMemberId;
+    private @Nullable AgentView registeredEntry;
     private Deadline nextRenewal;
 
     /**
@@ -98,10 +98,10 @@ public final class AgentRegistry implements AutoCloseable {
         if (entry.isEmpty()) {
             return STARTUP_POLL_INTERVAL;
         }
-        if (registeredMemberId != null && !registeredMemberId.equals(entry.get().memberId())) {
+        if (registeredEntry != null && !registeredEntry.memberId().equals(entry.get().memberId())) {
             unregister();
         }
-        if (lease == null || nextRenewal.isExpired()) {
+        if (lease == null || nextRenewal.isExpired() || !entry.get().equals(registeredEntry)) {
             register(entry.get());
         }
         return POLL_INTERVAL;
@@ -118,10 +118,11 @@ public final class AgentRegistry implements AutoCloseable {
             // The entry may have been deleted. Write it only if necessary, because etcd rejects puts during a NOSPACE
             // alarm.
             Optional<KeyValue> existing = etcd.get(key, callTimeout);
-            if (existing.isEmpty() || existing.get().lease() != leaseId.value()) {
-                etcd.commit(Transaction.begin().put(key, VersionedJson.write(entry), leaseId), callTimeout);
+            String value = VersionedJson.write(entry);
+            if (existing.isEmpty() || existing.get().lease() != leaseId.value() || !existing.get().value().equals(value)) {
+                etcd.commit(Transaction.begin().put(key, value, leaseId), callTimeout);
             }
-            registeredMemberId = entry.memberId();
+            registeredEntry = entry;
             nextRenewal = time.after(RENEW_INTERVAL);
             errorLog.reset();
         } catch (EtcdException e) {
@@ -154,7 +155,7 @@ public final class AgentRegistry implements AutoCloseable {
             return;
         }
         lease = null;
-        registeredMemberId = null;
+        registeredEntry = null;
         try {
             etcd.call(callTimeout, (member, timeout) -> {
                 member.revokeLease(leaseId, timeout);

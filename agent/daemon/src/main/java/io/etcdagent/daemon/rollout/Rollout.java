@@ -46,6 +46,7 @@ import org.jspecify.annotations.Nullable;
  *     first step
  * @param idempotencyKey identifies retries of the request on any node; null if the request had no key
  * @param window the {@link MaintenanceWindow}, or null if members may be stopped at any time
+ * @param authorization proves that an operator started or resumed the rollout; null if it has no hook
  */
 @Json
 public record Rollout(
@@ -54,12 +55,26 @@ public record Rollout(
         List<String> excludedIds,
         @Nullable String invocationId,
         @Nullable IdempotencyKey idempotencyKey,
-        @Nullable String window) {
+        @Nullable String window,
+        @Nullable Authorization authorization) {
+
+    /**
+     * An operator's permission to run the hook once on each member. See {@link RolloutAuthorizer}.
+     *
+     * @param serial increases with every start and resumption in the cluster
+     * @param mac the hexadecimal HMAC of the serial number and the rollout's parameters
+     */
+    @Json
+    public record Authorization(long serial, String mac) {}
 
     static final NextStep SHOW_ROLLOUT = new NextStep("To see the rollout", "etcd-agentctl rollout");
 
     String id() {
         return view.id();
+    }
+
+    boolean hasHook() {
+        return view.hook() != null;
     }
 
     boolean isRunning() {
@@ -232,7 +247,7 @@ public record Rollout(
             }
         }
         RolloutView reconciled = view.toBuilder().notes(notes).members(members).build();
-        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, window);
+        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, window, authorization);
     }
 
     /**
@@ -327,7 +342,11 @@ public record Rollout(
     }
 
     Rollout withInvocationId(String newInvocationId) {
-        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey, window);
+        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey, window, authorization);
+    }
+
+    Rollout withAuthorization(Authorization newAuthorization) {
+        return new Rollout(clusterId, view, excludedIds, invocationId, idempotencyKey, window, newAuthorization);
     }
 
     Rollout withRevision(long revision) {
@@ -335,7 +354,7 @@ public record Rollout(
     }
 
     private Rollout withView(RolloutView.Builder builder) {
-        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window);
+        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window, authorization);
     }
 
     /** Returns a copy of the member in a new state. */

@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.rollout;
 
+import io.etcdagent.daemon.rollout.ClusterKey.UnusableKeyException;
+import java.util.function.Predicate;
+import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -58,6 +61,7 @@ public final class RolloutPlanner {
     private final ClusterObserver observer;
     private final GateCheck stopGates;
     private final Hooks hooks;
+    private final RolloutAuthorizer authorizer;
     private final Time time;
 
     RolloutPlanner(
@@ -66,18 +70,20 @@ public final class RolloutPlanner {
             ClusterObserver observer,
             GateCheck stopGates,
             Hooks hooks,
+            RolloutAuthorizer authorizer,
             Time time) {
         this.store = store;
         this.registry = registry;
         this.observer = observer;
         this.stopGates = stopGates;
         this.hooks = hooks;
+        this.authorizer = authorizer;
         this.time = time;
     }
 
     /** Returns the gates that a rollout checks in addition to the stop gates. */
     public static Set<GateId> gateIds() {
-        return Set.of(GateId.EVERY_MEMBER_HEALTHY, GateId.EVERY_AGENT_PRESENT, GateId.HOOK_RUNNABLE);
+        return Set.of(GateId.EVERY_MEMBER_HEALTHY, GateId.EVERY_AGENT_PRESENT, GateId.HOOK_RUNNABLE, GateId.CLUSTER_KEY);
     }
 
     /**
@@ -107,7 +113,7 @@ public final class RolloutPlanner {
                 throw new RequestRefusedException(
                         Notice.of(rollout.view().kind().displayName() + " refused. Nothing was started."), failedGates);
             }
-            Optional<Rollout> created = store.create(rollout, pointerRevision);
+            Optional<Rollout> created = store.create(authorizer.authorizeStart(rollout), pointerRevision);
             if (created.isPresent()) {
                 return created.get();
             }
@@ -177,7 +183,8 @@ public final class RolloutPlanner {
                 excludedIds,
                 null,
                 key.orElse(null),
-                window.map(MaintenanceWindow::text).orElse(null));
+                window.map(MaintenanceWindow::text).orElse(null),
+ null);
     }
 
     private static Optional<MaintenanceWindow> parseWindow(RolloutRequest request) throws RequestRefusedException {
@@ -313,8 +320,15 @@ public final class RolloutPlanner {
         gates.add(alreadyReported ? membersHealthy.withCause(GateId.OTHERS_HEALTHY) : membersHealthy);
         // Do not wait for agents if another gate has already failed.
         Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
-        gates.add(checkAgentsPresent(cluster, plan.membersInState(RolloutMemberState.PENDING), timeout));
-        Optional.ofNullable(plan.hook()).map(this::checkHookRunnable).ifPresent(gates::add);
+        Deadline deadline = time.after(timeout);
+        List<RolloutMemberView> members = plan.membersInState(RolloutMemberState.PENDING);
+        GateView agentsPresent = checkAgentsPresent(cluster, members, deadline);
+        gates.add(agentsPresent);
+        String hook = plan.hook();
+        if (hook != null) {
+            gates.add(checkHookRunnable(hook));
+            gates.add(checkClusterKey(members, agentsPresent, deadline));
+        }
         return gates;
     }
 
@@ -332,7 +346,7 @@ public final class RolloutPlanner {
         return GateView.fail(GateId.EVERY_MEMBER_HEALTHY, evidence, CHECK_HEALTH);
     }
 
-    private GateView checkAgentsPresent(ClusterView cluster, List<RolloutMemberView> members, Duration timeout) {
+    private GateView checkAgentsPresent(ClusterView cluster, List<RolloutMemberView> members, Deadline deadline) {
         if (cluster.servingVoters().isEmpty()) {
             return GateView.fail(
                     GateId.EVERY_AGENT_PRESENT,
@@ -341,7 +355,7 @@ public final class RolloutPlanner {
         }
         List<String> missing;
         try {
-            missing = awaitAgents(members, timeout);
+            missing = awaitAgents(members, agent -> true, deadline);
         } catch (CoordinationException e) {
             return GateView.fail(GateId.EVERY_AGENT_PRESENT, e.getMessage(), CHECK_HEALTH);
         }
@@ -354,20 +368,45 @@ public final class RolloutPlanner {
                         new NextStep("To list the running agents", "etcd-agentctl agents"));
     }
 
-    /** Waits until every member has a running agent, and returns the members that have none after the timeout. */
-    private List<String> awaitAgents(List<RolloutMemberView> members, Duration timeout) throws CoordinationException {
+    /**
+     * Compares the local cluster key with those that the agents have registered. The registry is not authenticated, so this
+     * only detects mistakes early. Each agent verifies the rollout itself.
+     */
+    private GateView checkClusterKey(List<RolloutMemberView> members, GateView agentsPresent, Deadline deadline) {
+        try {
+            String keyId = authorizer.keySource().read().id();
+            if (!agentsPresent.passed()) {
+                return GateView.fail(GateId.CLUSTER_KEY, "Cannot compare the cluster keys of all agents.")
+                        .withCause(GateId.EVERY_AGENT_PRESENT);
+            }
+            List<String> mismatched = awaitAgents(members, agent -> keyId.equals(agent.clusterKeyId()), deadline);
+            return mismatched.isEmpty()
+                    ? GateView.pass(GateId.CLUSTER_KEY, "All agents have the same cluster key.")
+                    : GateView.fail(
+                            GateId.CLUSTER_KEY,
+                            "The cluster key is missing, unusable or different on " + String.join(", ", mismatched) + ".",
+                            ClusterKey.copyStep());
+        } catch (UnusableKeyException e) {
+            return GateView.fail(GateId.CLUSTER_KEY, e.notice().summary(), e.notice().next().toArray(NextStep[]::new));
+        } catch (CoordinationException e) {
+            return GateView.fail(GateId.CLUSTER_KEY, e.getMessage(), CHECK_HEALTH);
+        }
+    }
+
+    /** Waits until every member has a matching agent, and returns the members that have none at the deadline. */
+    private List<String> awaitAgents(List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline) throws CoordinationException {
         try {
             return Poller.of(time, POLL_INTERVAL)
-                    .poll(time.after(timeout), () -> findMembersWithoutAgent(members), List::isEmpty);
+                    .poll(deadline, () -> findMembersWithoutAgent(members, filter), List::isEmpty);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return members.stream().map(Rollout::label).toList();
         }
     }
 
-    private List<String> findMembersWithoutAgent(List<RolloutMemberView> members) throws CoordinationException {
+    private List<String> findMembersWithoutAgent(List<RolloutMemberView> members, Predicate<AgentView> filter) throws CoordinationException {
         Set<String> registered =
-                registry.agents().stream().map(AgentView::memberId).collect(Collectors.toSet());
+                registry.agents().stream().filter(filter).map(AgentView::memberId).collect(Collectors.toSet());
         return members.stream()
                 .filter(member -> !registered.contains(member.id()))
                 .map(Rollout::label)

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.rollout;
 
+import io.etcdagent.daemon.rollout.AuthorizationLedger.Claim;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -60,6 +61,7 @@ final class RolloutWorker {
     private final Operations operations;
     private final LocalEtcd localEtcd;
     private final Coordination coordination;
+    private final RolloutAuthorizer authorizer;
     private final Duration verifyTimeout;
     private final Duration hookTimeout;
     private final Duration gateTimeout;
@@ -71,6 +73,9 @@ final class RolloutWorker {
 
     /** The operation that this process started for the current step. */
     private @Nullable String operationId;
+
+    /** The rollout for which that operation was started, if it runs a hook. */
+    private @Nullable Rollout hookRollout;
 
     /** Whether this worker canceled that operation because the rollout was suspended. */
     private boolean canceled;
@@ -90,6 +95,7 @@ final class RolloutWorker {
             Operations operations,
             LocalEtcd localEtcd,
             Coordination coordination,
+            RolloutAuthorizer authorizer,
             Duration verifyTimeout,
             Duration hookTimeout,
             Time time,
@@ -100,6 +106,7 @@ final class RolloutWorker {
         this.operations = operations;
         this.localEtcd = localEtcd;
         this.coordination = coordination;
+        this.authorizer = authorizer;
         this.verifyTimeout = verifyTimeout;
         this.hookTimeout = hookTimeout;
         this.gateTimeout = gateTimeout;
@@ -109,7 +116,38 @@ final class RolloutWorker {
         this.stallDetector = new StallDetector(hookTimeout, time);
     }
 
-    /** Performs the next action that is due for a freshly read rollout, if any. */
+    /**
+     * Updates the ledger, and cancels a hook operation that is no longer authorized. Does not rely on the local member's
+     * entry in the rollout, which a writer could change to prevent the cancellation.
+     *
+     * @param current the current rollout of this cluster
+     */
+    void observe(Optional<Rollout> current) {
+        recordHookResult();
+        authorizer.observe(current);
+        Rollout rollout = hookRollout;
+        Optional<OperationEvents> events = findOperation();
+        if (rollout == null || events.isEmpty()) {
+            return;
+        }
+        if (authorizer.ledger().isValid(rollout.id())) {
+            cancelIfSuspended(rollout, events.get().view());
+        } else {
+            cancel(events.get().view(), rollout, "no longer running");
+        }
+    }
+
+    private void recordHookResult() {
+        try {
+            if (authorizer.ledger().isAwaitingResult()) {
+                coordination.store().read().ifPresent(authorizer.ledger()::recordResult);
+            }
+        } catch (OperationStoreException e) {
+            log.debug("{}", e.getMessage());
+        }
+    }
+
+    /** Performs the next action that is due for a freshly read and {@linkplain #observe observed} rollout, if any. */
     void advance(Rollout rollout, MemberId member, Optional<MemberId> leader) throws CoordinationException {
         if (!rollout.isRunning()) {
             stallDetector.reset();
@@ -117,7 +155,13 @@ final class RolloutWorker {
         Rollout concluded = rollout.conclude(time.timestamp());
         Optional<RolloutMemberView> localMember = rollout.member(member);
         Optional<RolloutMemberView> nextMember = rollout.isRunning() ? rollout.nextMember(leader) : Optional.empty();
-        if (!concluded.equals(rollout)) {
+        Optional<Notice> rejection = localMember
+                .filter(local -> rollout.isRunning() && local.state() != RolloutMemberState.SKIPPED)
+                .flatMap(local -> authorizer.findRejection(rollout, Rollout.label(local)));
+        if (rejection.isPresent()) {
+            log.warn("Rejected rollout {}: {}", rollout.id(), rejection.get().summary());
+            write(rollout.pauseAutomatically(rejection.get(), time.timestamp()));
+        } else if (!concluded.equals(rollout)) {
             write(concluded);
         } else if (localMember.isPresent() && localMember.get().state() == RolloutMemberState.RUNNING) {
             continueStep(rollout, localMember.get());
@@ -197,6 +241,9 @@ final class RolloutWorker {
             report(rollout, localMember, RolloutMemberState.PENDING, notice);
             return false;
         }
+        if (!claimHook(rollout, localMember, invocationId.get())) {
+            return true;
+        }
         // Reset before the write, so that the previous operation is not mistaken for that of this step.
         operationId = null;
         RolloutMemberView started =
@@ -209,6 +256,26 @@ final class RolloutWorker {
         return true;
     }
 
+    /** Claims the rollout's hook, if it has one. Returns false if the hook must not run, after reporting the reason. */
+    private boolean claimHook(Rollout rollout, RolloutMemberView localMember, String invocationId)
+            throws CoordinationException {
+        // The new operation will overwrite the checkpoint that shows the result of the previous one.
+        recordHookResult();
+        String hook = rollout.view().hook();
+        Claim claim = hook == null ? Claim.GRANTED : authorizer.ledger().claimHook(hook, invocationId);
+        String outcome = switch (claim) {
+            case GRANTED -> null;
+            case ALREADY_SUCCEEDED -> "has already succeeded on this member.";
+            case ALREADY_USED -> "may already have run on this member. It is repeated only if the rollout is resumed.";
+            case NOT_RECORDED -> "was not run, because the agent cannot write to its state directory.";
+        };
+        if (outcome != null) {
+            RolloutMemberState state = claim == Claim.ALREADY_SUCCEEDED ? RolloutMemberState.SUCCEEDED : RolloutMemberState.FAILED;
+            report(rollout, localMember, state, Notice.of("Hook '" + hook + "' " + outcome));
+        }
+        return claim == Claim.GRANTED;
+    }
+
     private void submitOperation(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         OperationRequest request = OperationRequest.of(
                         rollout.view().kind() == RolloutKind.RESTART ? OperationKind.RESTART : OperationKind.DEFRAGMENT)
@@ -219,6 +286,7 @@ final class RolloutWorker {
         try {
             OperationView view = operations.submit(request, requestedBy, gateTimeout, Optional.empty());
             operationId = view.id();
+            hookRollout = rollout.hasHook() ? rollout : null;
             canceled = false;
             operations.events(view.id()).subscribe(event -> wakeUp.run());
         } catch (RequestRefusedException e) {
@@ -265,8 +333,15 @@ final class RolloutWorker {
      * of no return.
      */
     private void cancelIfSuspended(Rollout rollout, OperationView operation) {
-        boolean mayStop = rollout.isRunning() && rollout.nextOpening(time.now()).isEmpty();
-        if (mayStop || canceled || operation.state() != OperationState.RUNNING) {
+        if (!rollout.isRunning()) {
+            cancel(operation, rollout, rollout.view().state().wireName());
+        } else if (rollout.nextOpening(time.now()).isPresent()) {
+            cancel(operation, rollout, "outside its maintenance window");
+        }
+    }
+
+    private void cancel(OperationView operation, Rollout rollout, String condition) {
+        if (canceled || operation.state() != OperationState.RUNNING) {
             return;
         }
         try {
@@ -276,9 +351,7 @@ final class RolloutWorker {
                     "Canceled operation {} before the stop, because rollout {} is {}",
                     operation.id(),
                     rollout.id(),
-                    rollout.isRunning()
-                            ? "outside its maintenance window"
-                            : rollout.view().state().wireName());
+condition);
         } catch (RequestRefusedException e) {
             log.debug("Letting operation {} finish: {}", operation.id(), e.getMessage());
         }

@@ -54,6 +54,7 @@ public final class Rollouts implements AutoCloseable {
 
     private final RolloutStore store;
     private final RolloutPlanner planner;
+    private final RolloutAuthorizer authorizer;
 
     // Used only by the loop thread.
     private final RolloutWorker worker;
@@ -86,19 +87,22 @@ public final class Rollouts implements AutoCloseable {
             Duration verifyTimeout,
             Time time,
             EndedRollouts endedRollouts,
+            RolloutAuthorizer authorizer,
             Duration gateTimeout) {
+        this.authorizer = authorizer;
         this.endedRollouts = endedRollouts;
         this.store = store;
         this.node = localEtcd::node;
         this.time = time;
         this.loop = new Loop("rollout", this::poll, time);
-        this.planner = new RolloutPlanner(store, registry, observer, stopGates, hookRunner.hooks(), time);
+        this.planner = new RolloutPlanner(store, registry, observer, stopGates, hookRunner.hooks(), authorizer, time);
         this.worker = new RolloutWorker(
                 store,
                 registry,
                 operations,
                 localEtcd,
                 coordination,
+ authorizer,
                 verifyTimeout,
                 hookRunner.timeout(),
                 time,
@@ -148,8 +152,15 @@ public final class Rollouts implements AutoCloseable {
                     rollout.requirePausedSince(pausedSince.get());
                 }
                 Rollout updated = rollout.transitionTo(target, requester, reason, time.timestamp());
+                if (updated.isRunning() && !rollout.isRunning()) {
+                    updated = authorizer.authorizeResume(updated);
+                }
                 Optional<Rollout> written = updated.equals(rollout) ? Optional.of(rollout) : store.write(updated);
                 if (written.isPresent()) {
+                    if (target != RolloutState.RUNNING) {
+                        // Do not wait for the next poll, because a writer could undo the change before it.
+                        authorizer.observe(written);
+                    }
                     return onChanged(written.get());
                 }
                 id = Optional.of(rollout.id());
@@ -283,8 +294,8 @@ public final class Rollouts implements AutoCloseable {
         Optional<LocalNode> local = node.get();
         try {
             Optional<Rollout> rollout = store.currentCached();
-            // Use the cached value only if the rollout is idle.
-            if (rollout.isPresent() && !rollout.get().view().isIdle()) {
+            // Use the cached value only if the rollout is idle. A stale value would also suspend a valid authorization.
+            if ((rollout.isPresent() && !rollout.get().view().isIdle()) || !authorizer.ledger().isSuspended()) {
                 rollout = store.current();
             }
             process(rollout, local);
@@ -306,6 +317,7 @@ public final class Rollouts implements AutoCloseable {
      * Acts on the current state rather than on events, so that a missed event only causes a delay of one poll interval.
      */
     private void process(Optional<Rollout> current, Optional<LocalNode> local) throws CoordinationException {
+        local.ifPresent(localNode -> worker.observe(current.filter(rollout -> rollout.belongsTo(localNode.cluster()))));
         if (current.isEmpty()) {
             subscribers.clear();
             return;

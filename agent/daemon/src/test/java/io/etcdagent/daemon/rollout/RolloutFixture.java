@@ -38,7 +38,7 @@ final class RolloutFixture {
                 .failureBudget(failureBudget)
                 .members(List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")))
                 .build();
-        return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null, null);
+        return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null, null, null);
     }
 
     static Rollout withWindow(String window, Rollout rollout) {
@@ -48,7 +48,8 @@ final class RolloutFixture {
                 rollout.excludedIds(),
                 rollout.invocationId(),
                 rollout.idempotencyKey(),
-                window);
+                window,
+ rollout.authorization());
     }
 
     private static RolloutMemberView member(MemberId id, String name) {

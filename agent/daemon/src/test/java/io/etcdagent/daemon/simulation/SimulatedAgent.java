@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.AgentServices;
 import io.etcdagent.daemon.ClusterServices;
 import io.etcdagent.daemon.LocalHost;
@@ -42,6 +43,7 @@ final class SimulatedAgent {
                 new NodeIdentity(host.name(), "1", unit.name(), "systemd", unit.manualCommands()),
                 unit,
                 host.hooks(),
+                () -> new ClusterKey("simulated"),
                 platform.createPreflight(config),
                 host::bootId,
                 connections,
