@@ -87,7 +87,7 @@ public final class TlsListener implements AutoCloseable {
     private final Set<Connection> connections = ConcurrentHashMap.newKeySet();
 
     /** Confined to the event loop. */
-    private int activeHandshakes;
+    private final PendingHandshakes handshakes;
 
     private @Nullable Channel listener;
 
@@ -133,7 +133,7 @@ public final class TlsListener implements AutoCloseable {
     /**
      * The resource limits of the listener.
      *
-     * @param maxHandshakes the maximum number of concurrent handshakes. Further connections wait in the accept queue
+     * @param maxHandshakes the maximum number of concurrent handshakes; see {@link PendingHandshakes}
      */
     record Limits(HttpServer.Limits http, int maxHandshakes, Duration handshakeTimeout) {
 
@@ -154,6 +154,7 @@ public final class TlsListener implements AutoCloseable {
     TlsListener(Settings settings, Limits limits, List<Router.Route> routes, Executor streamPool, Time time) {
         this.settings = settings;
         this.limits = limits;
+        this.handshakes = new PendingHandshakes(limits.maxHandshakes());
         this.address = NetUtil.toSocketAddressString(settings.address());
         this.files = new FileReloader<>(
                 "TLS listener files", settings.files().all(), () -> ServerTls.read(settings.files()), log, time::nanos);
@@ -225,19 +226,25 @@ public final class TlsListener implements AutoCloseable {
 
     private void accept(Channel channel) {
         ServerTls currentTls = files.latest().orElseThrow();
-        SslHandler sslHandler = new SslHandler(currentTls.context().newEngine(channel.alloc()), handshakeExecutor);
+        SslHandler sslHandler =
+                new SslHandler(currentTls.context().newEngine(channel.alloc()), handshakeExecutorFor(channel));
         sslHandler.setHandshakeTimeout(limits.handshakeTimeout().toNanos(), TimeUnit.NANOSECONDS);
         channel.pipeline().addLast(sslHandler).addLast(new HandshakeHandler(currentTls));
-        updateHandshakeCount(channel, 1);
-        sslHandler.handshakeFuture().addListener(future -> updateHandshakeCount(channel, -1));
+        handshakes.add(channel).ifPresent(evicted -> {
+            logRejection(evicted, address(evicted), "too many unfinished handshakes");
+            // Bypass the SslHandler, whose graceful close would wait for a running handshake task.
+            evicted.pipeline().firstContext().close();
+        });
+        sslHandler.handshakeFuture().addListener(future -> handshakes.remove(channel));
     }
 
-    /** Stops accepting connections while the handshake limit is reached. */
-    private void updateHandshakeCount(Channel channel, int delta) {
-        activeHandshakes += delta;
-        if (channel.parent().isActive()) {
-            channel.parent().config().setAutoRead(activeHandshakes < limits.maxHandshakes());
-        }
+    /** Skips the tasks of closed connections, so that the handshake limit also limits the work ahead of a new client. */
+    private Executor handshakeExecutorFor(Channel channel) {
+        return task -> handshakeExecutor.execute(() -> {
+            if (channel.isActive()) {
+                task.run();
+            }
+        });
     }
 
     /**

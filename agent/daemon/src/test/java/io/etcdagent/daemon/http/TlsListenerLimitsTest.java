@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.http;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
@@ -10,6 +11,7 @@ import io.etcdagent.daemon.data.DataReader.WatchQuery;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.nio.charset.StandardCharsets;
@@ -23,10 +25,13 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLSocket;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests the resource limits of the TLS listener. */
 class TlsListenerLimitsTest {
@@ -43,11 +48,15 @@ class TlsListenerLimitsTest {
     private Path directory;
 
     private final CountDownLatch release = new CountDownLatch(1);
+    private final List<Socket> sockets = new ArrayList<>();
     private @Nullable TlsListenerFixture fixture;
 
     @AfterEach
     void close() throws Exception {
         release.countDown();
+        for (Socket socket : sockets) {
+            socket.close();
+        }
         server().close();
     }
 
@@ -230,27 +239,57 @@ class TlsListenerLimitsTest {
         }
     }
 
-    @Test
-    void stalledHandshakes_blockOthersOnlyUntilTimeout() throws Exception {
-        TlsListener.Limits defaults = TlsListener.Limits.defaults();
-        open(new TlsListener.Limits(defaults.http(), 4, Duration.ofSeconds(1)));
-        SSLContext operator = client("operator");
-        List<Socket> stalledSockets = new ArrayList<>();
-        try {
-            for (int i = 0; i < 10; i++) {
-                stalledSockets.add(server().connectPlain());
-            }
-            // Retry, because a valid handshake may also time out on a loaded machine.
-            Await.until(
-                    "another client can connect",
-                    TlsListenerFixture.TIMEOUT,
-                    () -> server().probe(operator),
-                    response -> response.startsWith("HTTP/1.1 200 "));
-        } finally {
-            for (Socket socket : stalledSockets) {
-                socket.close();
-            }
+    /** The stalled clients send nothing, or the start of a TLS record. */
+    @ParameterizedTest
+    @ValueSource(ints = {0, 5})
+    void stalledHandshakes_doNotBlockClientAtSameAddress(int byteCount) throws Exception {
+        open(new TlsListener.Limits(TlsListener.Limits.defaults().http(), 4, LONG_TIMEOUT));
+        for (int i = 0; i < 20; i++) {
+            connectFrom("127.0.0.1").getOutputStream().write(new byte[] {22, 3, 1, 64, 0}, 0, byteCount);
         }
+
+        String response = server().probe(client("operator"));
+
+        assertTrue(response.startsWith("HTTP/1.1 200 "), response);
+    }
+
+    @Test
+    void handshakeLimit_closesOldestOfBusiestAddress() throws Exception {
+        open(new TlsListener.Limits(TlsListener.Limits.defaults().http(), 4, LONG_TIMEOUT));
+        Socket slowClient = connectFrom("127.0.0.1");
+        List<Socket> flood = new ArrayList<>();
+        for (int i = 0; i < 20; i++) {
+            flood.add(connectFrom("127.0.0.2"));
+        }
+
+        for (Socket evicted : flood.subList(0, 17)) {
+            assertDoesNotThrow(() -> evicted.getInputStream().readAllBytes());
+        }
+        try (SSLSocket socket =
+                (SSLSocket) client("operator").getSocketFactory().createSocket(slowClient, "localhost", 0, true)) {
+            socket.getOutputStream().write(LIVEZ.getBytes(StandardCharsets.US_ASCII));
+            assertEquals("HTTP/1.1 200", new String(socket.getInputStream().readNBytes(12), StandardCharsets.US_ASCII));
+        }
+    }
+
+    @Test
+    void handshakeLimit_manyAddresses_closesOldest() throws Exception {
+        open(new TlsListener.Limits(TlsListener.Limits.defaults().http(), 4, LONG_TIMEOUT));
+        for (int i = 2; i < 20; i++) {
+            connectFrom("127.0.0." + i);
+        }
+
+        String response = server().probe(client("operator"));
+
+        assertTrue(response.startsWith("HTTP/1.1 200 "), response);
+    }
+
+    private Socket connectFrom(String address) throws IOException {
+        Socket socket = new Socket(
+                server().address.getAddress(), server().address.getPort(), InetAddress.getByName(address), 0);
+        sockets.add(socket);
+        socket.setSoTimeout(TlsClient.TIMEOUT_MILLIS);
+        return socket;
     }
 
     /** An uncaught exception would terminate the agent during cleanup. */
