@@ -1,6 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.api.AgentRoutes;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.config.AgentConfig;
@@ -18,6 +17,7 @@ import io.etcdagent.daemon.http.Router.Route;
 import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.http.UnixListener;
 import io.etcdagent.daemon.preflight.HostPreflight;
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.supervision.StatusLine;
 import io.etcdagent.daemon.supervision.SystemdNotifier;
@@ -92,19 +92,26 @@ final class Agent implements AutoCloseable {
                 config.login(),
                 config.tls().flatMap(TlsFiles::cert),
                 config.keys().prefix());
+        ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
         host = new LocalHost(
                 new NodeIdentity(readHostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
                 unit,
                 platform.createHooks(config, stateDirectory),
- () -> ClusterKey.read(platform.clusterKeyFile()),
+                () -> ClusterKey.read(platform.clusterKeyFile()),
                 platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
                 BootId::read,
-                new GrpcConnections(threads.eventLoop, threads.socketType, threads.probeExecutor, tls, credentials),
+                new GrpcConnections(
+                        threads.eventLoop,
+                        threads.socketType,
+                        threads.probeExecutor,
+                        tls,
+                        credentials,
+                        () -> configTracker.current().endpoint()),
                 threads.probeExecutor,
                 time);
 
         services = new AgentServices(
-                new ConfigTracker(config, configLoader, time),
+                configTracker,
                 platform,
                 host,
                 state,

@@ -17,6 +17,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 
 /** The gRPC implementation of {@link EtcdConnections}. The caller owns the event loops and the executor. */
 public final class GrpcConnections implements EtcdConnections {
@@ -43,6 +44,7 @@ public final class GrpcConnections implements EtcdConnections {
     private final Executor executor;
     private final Optional<ClientTls> tls;
     private final Credentials credentials;
+    private final Supplier<URI> localEndpoint;
     private final Set<EtcdChannel> loginChannels = ConcurrentHashMap.newKeySet();
 
     // Guarded by this.
@@ -55,18 +57,21 @@ public final class GrpcConnections implements EtcdConnections {
      * @param socketType the channel type that matches {@code eventLoops}
      * @param executor runs DNS lookups and watch listeners
      * @param tls the TLS configuration for {@code https} endpoints
+     * @param localEndpoint returns the configured client URL of the local member
      */
     public GrpcConnections(
             EventLoopGroup eventLoops,
             Class<? extends Channel> socketType,
             Executor executor,
             Optional<ClientTls> tls,
-            Credentials credentials) {
+            Credentials credentials,
+            Supplier<URI> localEndpoint) {
         this.eventLoops = eventLoops;
         this.socketType = socketType;
         this.executor = executor;
         this.tls = tls;
         this.credentials = credentials;
+        this.localEndpoint = localEndpoint;
     }
 
     @Override
@@ -85,7 +90,7 @@ public final class GrpcConnections implements EtcdConnections {
         // Skip the login, because password hashing is expensive for etcd. A permission error also proves connectivity.
         Credentials anonymous = new Credentials(Optional.empty(), Optional.empty(), credentials.prefix());
         try {
-            new GrpcEtcdConnection(endpoint, channel, anonymous, loginChannels).status(timeout);
+            new GrpcEtcdConnection(endpoint, channel, anonymous, false, loginChannels).status(timeout);
         } catch (EtcdException e) {
             if (e.kind() == EtcdException.Kind.UNREACHABLE || e.kind() == EtcdException.Kind.TIMEOUT) {
                 throw e;
@@ -102,7 +107,16 @@ public final class GrpcConnections implements EtcdConnections {
         if (closed) {
             channel.close();
         }
-        return new GrpcEtcdConnection(endpoint, channel, credentials, loginChannels);
+        return new GrpcEtcdConnection(endpoint, channel, credentials, canSendPassword(endpoint), loginChannels);
+    }
+
+    /**
+     * If the agent uses TLS, a member must not obtain the password by advertising a plaintext URL. That includes loopback
+     * URLs, on which any local user can listen. The local endpoint is exempt because root configured it. Without TLS, the
+     * password can only be sent in plaintext, like that of every other client.
+     */
+    private boolean canSendPassword(URI endpoint) {
+        return tls.isEmpty() || "https".equals(endpoint.getScheme()) || endpoint.equals(localEndpoint.get());
     }
 
     /**

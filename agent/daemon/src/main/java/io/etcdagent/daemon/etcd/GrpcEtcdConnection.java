@@ -106,10 +106,15 @@ final class GrpcEtcdConnection implements EtcdConnection {
      */
     private record CachedCluster(ManagedChannel channel, ClusterId cluster) {}
 
-    GrpcEtcdConnection(URI endpoint, EtcdChannel channel, Credentials credentials, Set<EtcdChannel> loginChannels) {
+    GrpcEtcdConnection(
+            URI endpoint,
+            EtcdChannel channel,
+            Credentials credentials,
+            boolean canSendPassword,
+            Set<EtcdChannel> loginChannels) {
         this.endpoint = endpoint;
         this.channel = channel;
-        this.rpc = new RpcInvoker(endpoint, channel, credentials, loginChannels);
+        this.rpc = new RpcInvoker(endpoint, channel, credentials, canSendPassword, loginChannels);
         this.keyPrefix = credentials.prefix();
     }
 

@@ -2,6 +2,8 @@ package io.etcdagent.daemon.etcd;
 
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
+import io.etcd.jetcd.api.ClusterGrpc;
+import io.etcd.jetcd.api.MaintenanceGrpc;
 import io.etcdagent.daemon.etcd.Credentials.RequiredPermission;
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
 import io.etcdagent.daemon.time.Deadline;
@@ -33,6 +35,9 @@ import org.jspecify.annotations.Nullable;
  * <p>Login is lazy: it happens only after the member rejects a call for a missing or invalid token. Logging in requires
  * a quorum, and calls that need no user must work without one. etcd discards simple tokens on shutdown and five minutes
  * after their last use.
+ *
+ * <p>etcd does not reject a call without a token if the client has a certificate, but uses the certificate's common name
+ * as the user. If a login is configured as well, calls therefore carry a placeholder token until the first login.
  */
 final class RpcInvoker {
 
@@ -41,12 +46,24 @@ final class RpcInvoker {
     /** Same as gRPC's default. */
     private static final int DEFAULT_MAX_RESPONSE_BYTES = 4 << 20;
 
+    private static final String PLACEHOLDER_TOKEN = "login-required";
+
+    /** These calls only read metadata. They get no placeholder, because they must work without a quorum. */
+    private static final Set<MethodDescriptor<?, ?>> PROBES =
+            Set.of(MaintenanceGrpc.getStatusMethod(), ClusterGrpc.getMemberListMethod());
+
+    /** etcd 3.4 rejects the placeholder even while authentication is disabled. It is then omitted for this long. */
+    private static final Duration PLACEHOLDER_BACKOFF = Duration.ofMinutes(1);
+
+    private final URI endpoint;
     private final EtcdChannel channel;
 
     /** The channels of all members that have accepted a login. Shared by the invokers of one agent. */
     private final Set<EtcdChannel> loginChannels;
 
     private final Optional<EtcdLogin> login;
+    private final boolean canSendPassword;
+    private final boolean hasCertificate;
     private final GrpcErrorMapper errors;
     private final ReentrantLock loginLock = new ReentrantLock();
 
@@ -56,7 +73,17 @@ final class RpcInvoker {
     /** Whether the member rejected the current token, or an unauthenticated call. */
     private volatile boolean tokenRejected;
 
-    RpcInvoker(URI endpoint, EtcdChannel channel, Credentials credentials, Set<EtcdChannel> loginChannels) {
+    private volatile Deadline placeholderBackoff = Deadline.after(Duration.ZERO, System::nanoTime);
+
+    RpcInvoker(
+            URI endpoint,
+            EtcdChannel channel,
+            Credentials credentials,
+            boolean canSendPassword,
+            Set<EtcdChannel> loginChannels) {
+        this.endpoint = endpoint;
+        this.canSendPassword = canSendPassword;
+        this.hasCertificate = credentials.certificate().isPresent() && "https".equals(endpoint.getScheme());
         this.loginChannels = loginChannels;
         this.channel = channel;
         this.login = credentials.login();
@@ -90,6 +117,7 @@ final class RpcInvoker {
                 action,
                 permission,
                 timeout,
+                PROBES.contains(method),
                 (rpcChannel, options) -> ClientCalls.blockingUnaryCall(
                         rpcChannel, method, options.withMaxInboundMessageSize(maxBytes), request));
     }
@@ -105,11 +133,18 @@ final class RpcInvoker {
      */
     <T, X extends Exception> T invoke(String action, RequiredPermission permission, Duration timeout, Rpc<T, X> rpc)
             throws EtcdException, X {
+        return invoke(action, permission, timeout, false, rpc);
+    }
+
+    private <T, X extends Exception> T invoke(
+            String action, RequiredPermission permission, Duration timeout, boolean isProbe, Rpc<T, X> rpc)
+            throws EtcdException, X {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
         String usedToken = token;
+        String sentToken = usedToken == null && !isProbe && needsPlaceholder() ? PLACEHOLDER_TOKEN : usedToken;
         try {
             try {
-                return rpc.invoke(channel(usedToken), callOptions(deadline));
+                return rpc.invoke(channel(sentToken), callOptions(deadline));
             } catch (StatusRuntimeException e) {
                 if (!recordAuthError(usedToken, e.getStatus().getDescription())) {
                     throw e;
@@ -119,6 +154,10 @@ final class RpcInvoker {
         } catch (StatusRuntimeException e) {
             throw errors.map(action, permission, Optional.of(timeout), e);
         }
+    }
+
+    private boolean needsPlaceholder() {
+        return login.isPresent() && hasCertificate && placeholderBackoff.isExpired();
     }
 
     /** A blocking operation, typically reading the next message of a stream. */
@@ -150,13 +189,13 @@ final class RpcInvoker {
 
     /**
      * Returns the token for a new stream, or null if there is none. Streams are not retried, so this logs in first if
-     * the last token was rejected.
+     * the last token was rejected, or if etcd would use the certificate instead.
      *
      * @throws StatusRuntimeException if the login fails
      */
     @Nullable
     String tokenForStream(Deadline deadline) throws EtcdException {
-        return tokenRejected ? logIn(deadline) : token;
+        return tokenRejected || (token == null && needsPlaceholder()) ? logIn(deadline) : token;
     }
 
     /** Returns a channel that attaches the token, if any, to each call. */
@@ -181,7 +220,8 @@ final class RpcInvoker {
                 && errorText != null
                 && (errorText.contains("user name is empty")
                         || errorText.contains("invalid auth token")
-                        || errorText.contains("revision of auth store is old"));
+                        || errorText.contains("revision of auth store is old")
+                        || (usedToken == null && errorText.contains("permission denied")));
         if (needsLogin && Objects.equals(token, usedToken)) {
             tokenRejected = true;
         }
@@ -191,11 +231,18 @@ final class RpcInvoker {
     /**
      * Logs in, unless another thread has already obtained a new token.
      *
-     * @throws EtcdException if the password file is unusable
+     * @return the token, or null if authentication is disabled
+     * @throws EtcdException if the password file is unusable, or the password must not be sent to this endpoint
      * @throws StatusRuntimeException if the login fails
      */
-    private String logIn(Deadline deadline) throws EtcdException {
+    private @Nullable String logIn(Deadline deadline) throws EtcdException {
         EtcdLogin user = login.orElseThrow();
+        if (!canSendPassword) {
+            throw EtcdException.permissionDenied(
+                    "cannot log in to etcd: the password is not sent without TLS (" + endpoint + ")",
+                    "Advertise an https:// client URL on that member",
+                    null);
+        }
         if (!await(() -> loginLock.tryLock(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS))) {
             throw Status.DEADLINE_EXCEEDED.asRuntimeException();
         }
@@ -212,6 +259,16 @@ final class RpcInvoker {
             token = newToken;
             tokenRejected = false;
             return newToken;
+        } catch (StatusRuntimeException e) {
+            if (!String.valueOf(e.getStatus().getDescription()).contains("authentication is not enabled")) {
+                throw e;
+            }
+            if (tokenRejected) {
+                placeholderBackoff = Deadline.after(PLACEHOLDER_BACKOFF, System::nanoTime);
+            }
+            token = null;
+            tokenRejected = false;
+            return null;
         } catch (IOException e) {
             throw new EtcdException(Kind.PERMISSION_DENIED, "cannot log in to etcd: " + e.getMessage(), e);
         } finally {

@@ -11,6 +11,7 @@ import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
+import io.etcdagent.testkit.TestCertificates;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,6 +25,7 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -249,6 +251,96 @@ class AuthenticationIT {
                 assertAllCallsSucceed(agent.to(member));
             }
         }
+    }
+
+    /** etcd falls back to the certificate's common name for any call without a token. */
+    @Test
+    @Tag("long")
+    void call_loginAndClientCertificate_usesLogin() throws Exception {
+        try (LocalCluster tls = LocalCluster.tls(1)) {
+            EtcdProcess member = tls.member(0);
+            TlsFiles rootFiles = issueFiles(tls.certificates(), "root");
+            TlsFiles nodeFiles = issueFiles(tls.certificates(), "node1");
+            List<String> asRoot = etcdctlOptions(rootFiles);
+            etcdctl(member, asRoot, "user", "add", "monitor:root-password");
+            EtcdLogin root = login("root", "root-password");
+            EtcdLogin monitor = login("monitor", "root-password");
+            try (TestConnections early = TestConnections.tls(nodeFiles, root);
+                    TestConnections calls = TestConnections.tls(nodeFiles, root);
+                    TestConnections watches = TestConnections.tls(nodeFiles, root);
+                    TestConnections snapshots = TestConnections.tls(nodeFiles, root);
+                    TestConnections restricted = TestConnections.tls(rootFiles, monitor)) {
+                // A login may be configured before authentication is enabled.
+                assertWatchStarts(early.to(member));
+                assertAllCallsSucceed(early.to(member));
+                enableAuthentication(member, asRoot);
+
+                assertAllCallsSucceed(early.to(member));
+                assertAllCallsSucceed(calls.to(member));
+                assertWatchStarts(watches.to(member));
+                snapshots.to(member).snapshot((chunk, remainingBytes) -> {}, TIMEOUT, TIMEOUT);
+                assertDenied(restricted.to(member));
+            }
+        }
+    }
+
+    /** A login requires a quorum, but diagnosing its loss must not. */
+    @Test
+    @Tag("long")
+    void status_loginAndClientCertificate_needsNoQuorum() throws Exception {
+        try (LocalCluster tls = LocalCluster.tls(2)) {
+            TlsFiles files = issueFiles(tls.certificates(), "root");
+            enableAuthentication(tls.member(0), etcdctlOptions(files));
+            tls.member(1).kill();
+            try (TestConnections agent = TestConnections.tls(files, login("root", "root-password"))) {
+                assertEquals(
+                        new MemberId(tls.member(0).id()),
+                        agent.to(tls.member(0)).status(TIMEOUT).memberId());
+                assertEquals(
+                        2, agent.to(tls.member(0)).members(TIMEOUT).members().size());
+            }
+        }
+    }
+
+    @Test
+    void call_tlsConfigured_sendsPasswordInPlaintextOnlyToLocalEndpoint() throws Exception {
+        TlsFiles files = issueFiles(TestCertificates.create(directory), "node1");
+        try (TestConnections agent = TestConnections.tls(files, login("root", "root-password"))) {
+            double loginCount = countLogins();
+            assertDenied(agent.to(member()));
+            RecordingWatchListener watch = new RecordingWatchListener();
+            agent.to(member()).watch("/etcd-agent/", watch);
+            watch.awaitError(TIMEOUT);
+            assertEquals(loginCount, countLogins());
+        }
+        try (TestConnections agent =
+                TestConnections.tls(files, login("root", "root-password")).withLocalMember(member())) {
+            double loginCount = countLogins();
+            agent.to(member()).get(KEY, TIMEOUT);
+            assertEquals(loginCount + 1, countLogins());
+        }
+    }
+
+    private static double countLogins() throws IOException {
+        return member().metric("grpc_server_started_total", "grpc_method=\"Authenticate\"");
+    }
+
+    private static void assertWatchStarts(EtcdConnection connection) {
+        RecordingWatchListener watch = new RecordingWatchListener();
+        connection.watch("/etcd-agent/", watch);
+        watch.awaitStart();
+    }
+
+    private static TlsFiles issueFiles(TestCertificates authority, String name) {
+        IssuedCertificate issued = authority.issue(name, List.of("DNS:" + name));
+        return new TlsFiles(authority.ca(), Optional.of(issued.certificate()), Optional.of(issued.key()));
+    }
+
+    private static List<String> etcdctlOptions(TlsFiles files) {
+        return List.of(
+                "--cacert=" + files.ca(),
+                "--cert=" + files.cert().orElseThrow(),
+                "--key=" + files.key().orElseThrow());
     }
 
     private static void renew(TlsFiles files, IssuedCertificate source, AtomicLong clock) throws IOException {

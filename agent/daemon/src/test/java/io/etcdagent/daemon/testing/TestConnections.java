@@ -31,6 +31,7 @@ public final class TestConnections implements EtcdConnections {
     private final EventLoopGroup eventLoops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
     private final ExecutorService executor = Executors.newFixedThreadPool(2);
     private final GrpcConnections connections;
+    private URI localEndpoint = URI.create("http://local.invalid:2379");
 
     private TestConnections(Optional<ClientTls> tls, Optional<EtcdLogin> login, Optional<Path> certificate) {
         connections = new GrpcConnections(
@@ -38,7 +39,8 @@ public final class TestConnections implements EtcdConnections {
                 EpollSocketChannel.class,
                 executor,
                 tls,
-                new Credentials(login, certificate, "/etcd-agent"));
+                new Credentials(login, certificate, "/etcd-agent"),
+                () -> localEndpoint);
     }
 
     public static TestConnections plain() {
@@ -55,6 +57,12 @@ public final class TestConnections implements EtcdConnections {
         return tls(new ClientTls(files, System::nanoTime), files.cert());
     }
 
+    /** Returns TLS connections that authenticate as an etcd user. */
+    public static TestConnections tls(TlsFiles files, EtcdLogin login) {
+        return new TestConnections(
+                Optional.of(new ClientTls(files, System::nanoTime)), Optional.of(login), files.cert());
+    }
+
     /** Returns TLS connections that use the given TLS state, which the test can inspect. */
     public static TestConnections tls(ClientTls tls, Optional<Path> certificate) {
         return new TestConnections(Optional.of(tls), Optional.empty(), certificate);
@@ -65,6 +73,12 @@ public final class TestConnections implements EtcdConnections {
         IssuedCertificate client = cluster.certificates().issue("client", List.of("DNS:client"));
         return tls(new TlsFiles(
                 cluster.certificates().ca(), Optional.of(client.certificate()), Optional.of(client.key())));
+    }
+
+    /** Makes a member the local one. Must be called before connecting to it. */
+    public TestConnections withLocalMember(EtcdProcess member) {
+        localEndpoint = member.clientUrl();
+        return this;
     }
 
     @Override
