@@ -96,6 +96,12 @@ install_agent() {
     await 60 agent_responds "$1" || { on_host "$1" journalctl -u etcd-agent -n 30 --no-pager >&2; return 1; }
 }
 
+# install_cluster_key HOST: installs the key that rollouts with a hook or a reboot require.
+install_cluster_key() {
+    on_host "$1" install -m 0600 -o "$(on_host "$1" systemctl show -P User etcd-agent.service)" /dev/stdin /etc/etcd-agent/cluster.key \
+        < <(echo 'the-cluster-key-of-the-test-hosts')
+}
+
 # add_drop_in HOST UNIT LINE…: writes a runtime drop-in, which is removed at the next boot.
 add_drop_in() {
     local name=$1 unit=$2

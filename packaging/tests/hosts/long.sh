@@ -7,6 +7,7 @@ scenario_rollout_pauses_on_start_failure() {
     follower=$(first_follower)
     leader=$(leader_host)
     expected_down=("$follower")
+    assert for_each_host install_cluster_key || return 1
     # The preflight passes, because the settings break only while etcd is down.
     assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
     assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
@@ -15,6 +16,44 @@ scenario_rollout_pauses_on_start_failure() {
     # The agent keeps retrying, so fixing the cause is enough.
     assert on_host "$follower" sed -i /banana/d "$(settings_file)" && assert await 90 ctl "$leader" gates >"$hosts_work/gates.out" &&
         assert exits_with 0 ctl "$leader" rollout abort && assert for_each_host remove_hook break
+}
+
+# The user nobody cannot open the agent's socket, but has a client certificate for etcd.
+scenario_forged_rollout_runs_no_hook() {
+    local follower name command id value
+    follower=$(first_follower)
+    expected_down=("$follower")
+    for name in "${cluster_hosts[@]}"; do rm -f "$(host_root "$name")/etc/etcd-agent/cluster.key"; done
+    assert for_each_host install_hook mark 'echo ran >>/etc/etcd-agent/hook-runs' &&
+        assert exits_with 3 ctl "$follower" rolling-restart -y --hook mark --members "$follower" && assert output_contains 'ssh root@HOST' || return 1
+    # The printed command creates a key that the running agent accepts.
+    command=$(grep -o 'head -c 32 .*' <<<"$output")
+    assert on_host "$follower" sh -c "$command" &&
+        assert exits_with 0 ctl "$follower" rolling-restart -y --hook mark --members "$follower" --settle 0 &&
+        assert exits_with 1 on_host "$follower" runuser -u nobody -- cat /etc/etcd-agent/cluster.key || return 1
+    # Replay the finished rollout under a new ID, first with its MAC and then without one.
+    id=$(api "$follower" /v1/rollouts/current | sed -n 's/^{"id":"\([^"]*\)".*/\1/p')
+    value=$(etcdctl_with_long_timeout "$follower" get --print-value-only "/etcd-agent/rollouts/$id" |
+        sed 's/"state":"succeeded"/"state":"running"/; s/"state":"succeeded"/"state":"pending"/; s/"endedAt":"[^"]*",//g')
+    assert forged_rollout_is_paused "$follower" forged-1 "${value//"$id"/forged-1}" &&
+        assert forged_rollout_is_paused "$follower" forged-2 "$(sed "s/$id/forged-2/g; s/,\"authorization\":{[^}]*}//" <<<"$value")" &&
+        assert test "$(cat "$(host_root "$follower")/etc/etcd-agent/hook-runs")" = ran &&
+        assert rm "$(host_root "$follower")"/etc/etcd-agent/{hook-runs,cluster.key} && assert for_each_host remove_hook mark
+}
+
+# forged_rollout_is_paused HOST ID VALUE
+forged_rollout_is_paused() {
+    assert etcdctl_as_nobody "$1" put "/etcd-agent/rollouts/$2" "$3" &&
+        assert etcdctl_as_nobody "$1" put /etcd-agent/rollouts/current "{\"version\":1,\"id\":\"$2\"}" &&
+        assert await 60 rollout_is "$1" paused && assert exits_with 0 ctl "$1" rollout && assert output_contains 'not authenticated by the cluster key' &&
+        assert exits_with 3 ctl "$1" rollout resume && assert exits_with 0 ctl "$1" rollout abort
+}
+
+# etcdctl_as_nobody HOST ARGUMENTS…
+etcdctl_as_nobody() {
+    install -D -m 0644 -t "$(host_root "$1")/opt/etcd-client" "$ca_directory"/{ca,client,client-key}.pem &&
+        on_host "$1" runuser -u nobody -- etcdctl --endpoints "https://$(host_address "$1"):2379" --command-timeout 60s \
+            --cacert /opt/etcd-client/ca.pem --cert /opt/etcd-client/client.pem --key /opt/etcd-client/client-key.pem "${@:2}" >/dev/null
 }
 
 settings_file() { if [ "$cluster_layout" = debian ]; then echo /etc/default/etcd; else echo /etc/etcd.env; fi; }
@@ -154,6 +193,7 @@ scenario_rolling_reboot_under_load() {
     assert exits_with 2 ctl host1 restart --reboot && assert output_contains 'run as root: install' && assert for_each_host install_reboot_hook &&
         assert exits_with 0 ctl host1 restart --reboot --if-required && assert output_contains 'no reboot is required' || return 1
     old_boot_ids=$(boot_ids)
+    assert for_each_host install_cluster_key || return 1
     assert exits_with 0 ctl host1 rolling-restart -y --reboot --detach --settle 0 --reason 'new kernel' && assert for_each_host complete_reboot &&
         assert await 120 rollout_is host1 succeeded && assert for_each_host remove_reboot_hook || return 1
     assert boot_ids_changed "$old_boot_ids"
@@ -166,7 +206,7 @@ scenario_rollout_pauses_on_hanging_reboot() {
     first=$(first_follower)
     other=$(other_host "$first")
     expected_down=("$first")
-    assert for_each_host install_reboot_hook && assert for_each_host shorten_hook_timeout && assert await_idle_cluster &&
+    assert for_each_host install_cluster_key && assert for_each_host install_reboot_hook && assert for_each_host shorten_hook_timeout && assert await_idle_cluster &&
         assert exits_with 0 ctl "$other" rolling-restart -y --reboot --detach --settle 0 --reason 'hanging reboot' &&
         assert await_shutdown "$first" && assert await 150 rollout_is "$other" paused && assert exits_with 0 ctl "$other" rollout &&
         assert output_contains 'Check the console of its host' || return 1
@@ -371,6 +411,7 @@ scenario_upgrade_with_hook() {
         printf '#!/bin/sh\nexec install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/\n' >"$directory/etc/etcd-agent/hooks.d/upgrade"
         chmod 0755 "$directory/etc/etcd-agent/hooks.d/upgrade"
     done
+    assert for_each_host install_cluster_key || return 1
     assert exits_with 0 ctl host1 rolling-restart -y --hook upgrade --reason 'etcd 3.5' && assert await_idle_cluster &&
         assert exits_with 0 ctl host2 members || return 1
     for name in "${cluster_hosts[@]}"; do rm "$(host_root "$name")/etc/etcd-agent/hooks.d/upgrade"; done

@@ -1,8 +1,8 @@
 package io.etcdagent.protocol;
 
-import org.jspecify.annotations.Nullable;
 import io.avaje.jsonb.Json;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** The response to {@code GET /v1/agents}. */
 @Json
@@ -14,5 +14,11 @@ public record AgentsView(List<AgentView> agents) {
      * @param clusterKeyId the fingerprint of the agent's cluster key, or null if it has no usable key
      */
     @Json
-    public record AgentView(String memberId, String memberName, String host, String agentVersion, String since, @Nullable String clusterKeyId) {}
+    public record AgentView(
+            String memberId,
+            String memberName,
+            String host,
+            String agentVersion,
+            String since,
+            @Nullable String clusterKeyId) {}
 }

@@ -37,6 +37,7 @@ final class RolloutCommands {
                 "Restart all members, or reboot their hosts, one at a time",
                 "The leader is restarted last. A failure pauses the rolling restart. The rollout runs on the agents,"
                         + " so Ctrl-C does not stop it. Use 'rollout pause' or 'rollout abort' instead."
+                        + " --hook and --reboot require /etc/etcd-agent/cluster.key on every host."
             },
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",

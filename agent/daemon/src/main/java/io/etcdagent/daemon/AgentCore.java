@@ -1,6 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
@@ -33,6 +32,7 @@ import io.etcdagent.daemon.operation.replace.RebuildProcedure;
 import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
+import io.etcdagent.daemon.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.time.Time;
@@ -231,7 +231,7 @@ public final class AgentCore implements AutoCloseable {
                 config.verifyTimeout(),
                 time,
                 state.endedRollouts(),
- new RolloutAuthorizer(host.clusterKey(), state.authorizationLedger(), time),
+                new RolloutAuthorizer(host.clusterKey(), state.authorizationLedger(), time),
                 config.gateTimeout());
     }
 

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.cluster.ClusterProbe;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
@@ -23,6 +22,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.metrics.EventCounters;
 import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import java.time.Duration;
@@ -228,6 +228,6 @@ public final class ClusterServices {
                         identity.host(),
                         identity.agentVersion(),
                         startedAt.toString(),
- host.clusterKey().find().map(ClusterKey::id).orElse(null)));
+                        host.clusterKey().find().map(ClusterKey::id).orElse(null)));
     }
 }

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.preflight.Preflight;
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;

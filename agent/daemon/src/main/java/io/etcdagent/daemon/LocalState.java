@@ -1,9 +1,9 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.rollout.AuthorizationLedger;
 import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.rollout.AuthorizationLedger;
 import io.etcdagent.daemon.rollout.EndedRollouts;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
@@ -17,7 +17,7 @@ public record LocalState(
         MemberCache memberCache,
         OperationHistory operationHistory,
         EndedRollouts endedRollouts,
- AuthorizationLedger authorizationLedger) {
+        AuthorizationLedger authorizationLedger) {
 
     /** Loads the state that a previous agent process saved in {@code directory}. */
     public static LocalState load(Path directory, OperationStore operationStore, Time time) {
@@ -27,6 +27,6 @@ public record LocalState(
                 new MemberCache(directory, time),
                 new OperationHistory(directory.resolve("operations"), time),
                 new EndedRollouts(Optional.of(new AtomicFile(directory.resolve("ended-rollouts")))),
- new AuthorizationLedger(Optional.of(directory.resolve("authorization.json")), time.now()));
+                new AuthorizationLedger(Optional.of(directory.resolve("authorization.json")), time.now()));
     }
 }

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.UnitHistory;
@@ -12,6 +11,7 @@ import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.supervision.SystemdNotifier;

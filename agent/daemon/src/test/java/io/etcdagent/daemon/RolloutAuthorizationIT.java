@@ -1,7 +1,6 @@
 package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -118,7 +117,11 @@ final class RolloutAuthorizationIT {
                 "message":"","reason":"","requestedBy":"uid=0 (root)","createdAt":"2026-01-01T00:00:00Z","hook":"%s",\
                 "settleMillis":0,"failureBudget":0,"notes":[],"gates":[],"revision":0,\
                 "members":[{"id":"%s","name":"%s","state":"pending","message":"","gates":[],"log":[]}]}}""".formatted(
-                first.client().members().clusterId(), id, HOOK, first.client().health().node().memberId(), first.name());
+                        first.client().members().clusterId(),
+                        id,
+                        HOOK,
+                        first.client().health().node().memberId(),
+                        first.name());
 
         assertEquals(RolloutState.PAUSED, forge(id, value).state());
         assertThrows(AgentProblemException.class, () -> second.client().resumeRollout(CURRENT));
@@ -159,7 +162,8 @@ final class RolloutAuthorizationIT {
         points.arm("move-leader.after");
         RolloutTracker rollout = RolloutTracker.start(agents, second, request(first, second));
         points.awaitReached();
-        String initial = read(rollout).replaceFirst("(\"name\":\"" + first.name() + "\",\"state\":)\"running\"", "$1\"pending\"");
+        String initial = read(rollout)
+                .replaceFirst("(\"name\":\"" + first.name() + "\",\"state\":)\"running\"", "$1\"pending\"");
         points.disarm();
         rollout.await(RolloutState.PAUSED);
         assertHookRanOn(first, second);
@@ -217,7 +221,11 @@ final class RolloutAuthorizationIT {
 
         try (LogCapture log = LogCapture.of("io.etcdagent.daemon.rollout.RolloutWorker")) {
             second.client().abortRollout(CURRENT);
-            Await.until("the operation is canceled", TIMEOUT, log::lines, lines -> lines.toString().contains(operationId));
+            Await.until(
+                    "the operation is canceled",
+                    TIMEOUT,
+                    log::lines,
+                    lines -> lines.toString().contains(operationId));
         }
         points.disarm();
 
@@ -228,6 +236,7 @@ final class RolloutAuthorizationIT {
     /** Sets the first member, which is running, to pending. */
     private void resetMember(RolloutTracker rollout) {
         String member = "\"name\":\"" + first.name() + "\",\"state\":";
-        etcdctl.run("put", PREFIX + rollout.id(), replace(read(rollout), member + "\"running\"", member + "\"pending\""));
+        etcdctl.run(
+                "put", PREFIX + rollout.id(), replace(read(rollout), member + "\"running\"", member + "\"pending\""));
     }
 }

@@ -98,7 +98,8 @@ public final class AgentRegistry implements AutoCloseable {
         if (entry.isEmpty()) {
             return STARTUP_POLL_INTERVAL;
         }
-        if (registeredEntry != null && !registeredEntry.memberId().equals(entry.get().memberId())) {
+        if (registeredEntry != null
+                && !registeredEntry.memberId().equals(entry.get().memberId())) {
             unregister();
         }
         if (lease == null || nextRenewal.isExpired() || !entry.get().equals(registeredEntry)) {
@@ -119,7 +120,9 @@ public final class AgentRegistry implements AutoCloseable {
             // alarm.
             Optional<KeyValue> existing = etcd.get(key, callTimeout);
             String value = VersionedJson.write(entry);
-            if (existing.isEmpty() || existing.get().lease() != leaseId.value() || !existing.get().value().equals(value)) {
+            if (existing.isEmpty()
+                    || existing.get().lease() != leaseId.value()
+                    || !existing.get().value().equals(value)) {
                 etcd.commit(Transaction.begin().put(key, value, leaseId), callTimeout);
             }
             registeredEntry = entry;

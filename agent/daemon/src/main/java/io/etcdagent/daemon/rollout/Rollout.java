@@ -354,7 +354,8 @@ public record Rollout(
     }
 
     private Rollout withView(RolloutView.Builder builder) {
-        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window, authorization);
+        return new Rollout(
+                clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window, authorization);
     }
 
     /** Returns a copy of the member in a new state. */

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.rollout;
 
-import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.rollout.AuthorizationLedger.Status;
@@ -9,6 +8,7 @@ import io.etcdagent.daemon.rollout.Rollout.Authorization;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
@@ -131,7 +131,8 @@ public final class RolloutAuthorizer {
                         .withNext(ABORT));
             case UNKNOWN ->
                 Optional.of(Notice.of("It is older than the agent's state on " + host + ".")
-                        .withDetail("Its hook may already have run there. To run it anyway, resume the rollout there."));
+                        .withDetail(
+                                "Its hook may already have run there. To run it anyway, resume the rollout there."));
         };
     }
 

@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.rollout;
 
-import io.etcdagent.daemon.rollout.ClusterKey.UnusableKeyException;
-import java.util.function.Predicate;
-import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -19,6 +16,8 @@ import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
+import io.etcdagent.daemon.rollout.ClusterKey.UnusableKeyException;
+import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.Hooks;
@@ -42,6 +41,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /** Plans and starts rollouts: selects the members and checks that the whole cluster is ready. */
@@ -83,7 +83,8 @@ public final class RolloutPlanner {
 
     /** Returns the gates that a rollout checks in addition to the stop gates. */
     public static Set<GateId> gateIds() {
-        return Set.of(GateId.EVERY_MEMBER_HEALTHY, GateId.EVERY_AGENT_PRESENT, GateId.HOOK_RUNNABLE, GateId.CLUSTER_KEY);
+        return Set.of(
+                GateId.EVERY_MEMBER_HEALTHY, GateId.EVERY_AGENT_PRESENT, GateId.HOOK_RUNNABLE, GateId.CLUSTER_KEY);
     }
 
     /**
@@ -184,7 +185,7 @@ public final class RolloutPlanner {
                 null,
                 key.orElse(null),
                 window.map(MaintenanceWindow::text).orElse(null),
- null);
+                null);
     }
 
     private static Optional<MaintenanceWindow> parseWindow(RolloutRequest request) throws RequestRefusedException {
@@ -384,17 +385,20 @@ public final class RolloutPlanner {
                     ? GateView.pass(GateId.CLUSTER_KEY, "All agents have the same cluster key.")
                     : GateView.fail(
                             GateId.CLUSTER_KEY,
-                            "The cluster key is missing, unusable or different on " + String.join(", ", mismatched) + ".",
+                            "The cluster key is missing, unusable or different on " + String.join(", ", mismatched)
+                                    + ".",
                             ClusterKey.copyStep());
         } catch (UnusableKeyException e) {
-            return GateView.fail(GateId.CLUSTER_KEY, e.notice().summary(), e.notice().next().toArray(NextStep[]::new));
+            return GateView.fail(
+                    GateId.CLUSTER_KEY, e.notice().summary(), e.notice().next().toArray(NextStep[]::new));
         } catch (CoordinationException e) {
             return GateView.fail(GateId.CLUSTER_KEY, e.getMessage(), CHECK_HEALTH);
         }
     }
 
     /** Waits until every member has a matching agent, and returns the members that have none at the deadline. */
-    private List<String> awaitAgents(List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline) throws CoordinationException {
+    private List<String> awaitAgents(List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline)
+            throws CoordinationException {
         try {
             return Poller.of(time, POLL_INTERVAL)
                     .poll(deadline, () -> findMembersWithoutAgent(members, filter), List::isEmpty);
@@ -404,9 +408,12 @@ public final class RolloutPlanner {
         }
     }
 
-    private List<String> findMembersWithoutAgent(List<RolloutMemberView> members, Predicate<AgentView> filter) throws CoordinationException {
-        Set<String> registered =
-                registry.agents().stream().filter(filter).map(AgentView::memberId).collect(Collectors.toSet());
+    private List<String> findMembersWithoutAgent(List<RolloutMemberView> members, Predicate<AgentView> filter)
+            throws CoordinationException {
+        Set<String> registered = registry.agents().stream()
+                .filter(filter)
+                .map(AgentView::memberId)
+                .collect(Collectors.toSet());
         return members.stream()
                 .filter(member -> !registered.contains(member.id()))
                 .map(Rollout::label)

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.rollout;
 
-import io.etcdagent.daemon.rollout.AuthorizationLedger.Claim;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -15,6 +14,7 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.rollout.AuthorizationLedger.Claim;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
@@ -270,7 +270,8 @@ final class RolloutWorker {
             case NOT_RECORDED -> "was not run, because the agent cannot write to its state directory.";
         };
         if (outcome != null) {
-            RolloutMemberState state = claim == Claim.ALREADY_SUCCEEDED ? RolloutMemberState.SUCCEEDED : RolloutMemberState.FAILED;
+            RolloutMemberState state =
+                    claim == Claim.ALREADY_SUCCEEDED ? RolloutMemberState.SUCCEEDED : RolloutMemberState.FAILED;
             report(rollout, localMember, state, Notice.of("Hook '" + hook + "' " + outcome));
         }
         return claim == Claim.GRANTED;
@@ -351,7 +352,7 @@ final class RolloutWorker {
                     "Canceled operation {} before the stop, because rollout {} is {}",
                     operation.id(),
                     rollout.id(),
-condition);
+                    condition);
         } catch (RequestRefusedException e) {
             log.debug("Letting operation {} finish: {}", operation.id(), e.getMessage());
         }

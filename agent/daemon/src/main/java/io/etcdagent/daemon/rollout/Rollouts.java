@@ -102,7 +102,7 @@ public final class Rollouts implements AutoCloseable {
                 operations,
                 localEtcd,
                 coordination,
- authorizer,
+                authorizer,
                 verifyTimeout,
                 hookRunner.timeout(),
                 time,
@@ -295,7 +295,8 @@ public final class Rollouts implements AutoCloseable {
         try {
             Optional<Rollout> rollout = store.currentCached();
             // Use the cached value only if the rollout is idle. A stale value would also suspend a valid authorization.
-            if ((rollout.isPresent() && !rollout.get().view().isIdle()) || !authorizer.ledger().isSuspended()) {
+            if ((rollout.isPresent() && !rollout.get().view().isIdle())
+                    || !authorizer.ledger().isSuspended()) {
                 rollout = store.current();
             }
             process(rollout, local);

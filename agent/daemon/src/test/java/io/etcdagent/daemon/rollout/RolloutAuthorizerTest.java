@@ -91,14 +91,16 @@ final class RolloutAuthorizerTest {
         assertTrue(isAccepted(rollout));
         restartHost();
 
-        assertTrue(isAccepted(RolloutFixture.withMemberState(rollout, RolloutFixture.M2, RolloutMemberState.SUCCEEDED, 1)
-                .withInvocationId("a")));
+        assertTrue(
+                isAccepted(RolloutFixture.withMemberState(rollout, RolloutFixture.M2, RolloutMemberState.SUCCEEDED, 1)
+                        .withInvocationId("a")));
     }
 
     @Test
     void rolloutWithoutHook_needsNoKey() throws RequestRefusedException {
         AuthorizationLedger ledger = host.ledger();
-        host = new RolloutAuthorizer(() -> ClusterKey.read(directory.resolve("missing")), ledger, new FakeTime(() -> 0));
+        host = new RolloutAuthorizer(
+                () -> ClusterKey.read(directory.resolve("missing")), ledger, new FakeTime(() -> 0));
 
         assertTrue(isAccepted(host.authorizeResume(host.authorizeStart(RolloutFixture.rollout("r2", 0)))));
         assertFalse(isAccepted(rollout));

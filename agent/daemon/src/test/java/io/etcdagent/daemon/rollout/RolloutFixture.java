@@ -49,7 +49,7 @@ final class RolloutFixture {
                 rollout.invocationId(),
                 rollout.idempotencyKey(),
                 window,
- rollout.authorization());
+                rollout.authorization());
     }
 
     private static RolloutMemberView member(MemberId id, String name) {
