@@ -116,7 +116,7 @@ final class RolloutAuthorizationIT {
                 {"version":1,"clusterId":"%s","excludedIds":[],"view":{"id":"%s","kind":"restart","state":"running",\
                 "message":"","reason":"","requestedBy":"uid=0 (root)","createdAt":"2026-01-01T00:00:00Z","hook":"%s",\
                 "settleMillis":0,"failureBudget":0,"notes":[],"gates":[],"revision":0,\
-                "members":[{"id":"%s","name":"%s","state":"pending","message":"","gates":[],"log":[]}]}}""".formatted(
+                "members":[{"id":"%s","name":"%s","state":"pending","message":"","gates":[]}]}}""".formatted(
                         first.client().members().clusterId(),
                         id,
                         HOOK,

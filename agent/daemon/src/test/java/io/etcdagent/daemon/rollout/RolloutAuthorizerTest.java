@@ -132,7 +132,7 @@ final class RolloutAuthorizerTest {
             "id":"22"             | "id":"66"
             "name":"m2"           | "name":"m4"
             "id":"22","name":"m2" | "id":"2","name":"2m2"
-            "members":[           | "members":[{"id":"66","name":"m4","state":"pending","message":"","gates":[],"log":[]},
+            "members":[           | "members":[{"id":"66","name":"m4","state":"pending","message":"","gates":[]},
             """)
     void modifiedParameter_isRejectedAndCannotBeResumed(String text, String replacement) throws Exception {
         Rollout modified = replaceInJson(rollout, text, replacement);
