@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.http;
 
+import io.netty.channel.ChannelOutboundInvoker;
 import io.netty.channel.Channel;
 import io.netty.channel.group.ChannelGroup;
 import io.netty.channel.group.DefaultChannelGroup;
@@ -253,7 +254,7 @@ public final class HttpServer implements AutoCloseable {
     }
 
     @SuppressWarnings("FutureReturnValueIgnored") // Fails only if the event loop has already closed the channel.
-    static void close(Channel channel, String reason) {
+    static void close(ChannelOutboundInvoker channel, String reason) {
         log.debug("Closing connection: {}", reason);
         channel.close();
     }

@@ -233,7 +233,7 @@ public final class TlsListener implements AutoCloseable {
         handshakes.add(channel).ifPresent(evicted -> {
             logRejection(evicted, address(evicted), "too many unfinished handshakes");
             // Bypass the SslHandler, whose graceful close would wait for a running handshake task.
-            evicted.pipeline().firstContext().close();
+            HttpServer.close(evicted.pipeline().firstContext(), "too many unfinished handshakes");
         });
         sslHandler.handshakeFuture().addListener(future -> handshakes.remove(channel));
     }

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.rollout.ClusterKey.UnusableKeyException;
 import io.etcdagent.testkit.Commands;
 import java.io.IOException;
@@ -53,12 +54,11 @@ final class ClusterKeyTest {
     @Test
     void read_missingFile_printsWorkingCommand() throws UnusableKeyException {
         Path file = directory.resolve("cluster.key");
-        String command = assertThrows(UnusableKeyException.class, () -> ClusterKey.read(file))
+        NextStep create = assertThrows(UnusableKeyException.class, () -> ClusterKey.read(file))
                 .notice()
                 .next()
-                .get(0)
-                .command()
-                .replace(ClusterKey.FILE.toString(), file.toString());
+                .get(0);
+        String command = String.valueOf(create.command()).replace(ClusterKey.FILE.toString(), file.toString());
 
         Commands.run(List.of("sh", "-c", command));
         String firstId = ClusterKey.read(file).id();
