@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.http;
 
-import io.netty.channel.ChannelOutboundInvoker;
 import io.netty.channel.Channel;
+import io.netty.channel.ChannelOutboundInvoker;
 import io.netty.channel.group.ChannelGroup;
 import io.netty.channel.group.DefaultChannelGroup;
 import io.netty.handler.codec.http.HttpDecoderConfig;

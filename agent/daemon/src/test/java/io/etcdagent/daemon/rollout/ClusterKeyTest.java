@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.daemon.rollout.ClusterKey.UnusableKeyException;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.testkit.Commands;
 import java.io.IOException;
 import java.nio.file.Files;
