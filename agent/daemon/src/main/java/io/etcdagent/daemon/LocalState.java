@@ -27,6 +27,6 @@ public record LocalState(
                 new MemberCache(directory, time),
                 new OperationHistory(directory.resolve("operations"), time),
                 new EndedRollouts(Optional.of(new AtomicFile(directory.resolve("ended-rollouts")))),
-                new AuthorizationLedger(Optional.of(directory.resolve("authorization.json")), time.now()));
+                new AuthorizationLedger(directory.resolve("authorization.json"), time.now()));
     }
 }

@@ -7,7 +7,6 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RolloutState;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.util.Optional;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -68,20 +67,18 @@ public final class AuthorizationLedger {
     @Json
     public record HookRun(String hook, long serial, String invocationId, boolean succeeded) {}
 
-    private final Optional<StateFile<Entry>> file;
+    private final StateFile<Entry> file;
     private Entry entry;
     private boolean saved = true;
 
     /**
      * Loads the ledger.
      *
-     * @param path the file, or empty to keep the ledger in memory only
      * @param now if the file is missing or unreadable, authorizations up to this time are rejected
      */
-    public AuthorizationLedger(Optional<Path> path, Instant now) {
-        file = path.map(location -> new StateFile<>(location, Entry.class));
-        entry = file.flatMap(stateFile -> stateFile.read(Function.identity()))
-                .orElseGet(() -> new Entry(null, now.toEpochMilli(), true, false, null));
+    public AuthorizationLedger(Path path, Instant now) {
+        file = new StateFile<>(path, Entry.class);
+        entry = file.read(Function.identity()).orElseGet(() -> new Entry(null, now.toEpochMilli(), true, false, null));
     }
 
     /** Returns a serial number above all recorded ones. The clock orders it after those that this host has missed. */
@@ -174,7 +171,7 @@ public final class AuthorizationLedger {
     private void update(Entry updated) {
         if (!saved || !updated.equals(entry)) {
             entry = updated;
-            saved = file.isEmpty() || file.get().write(updated, "Rollouts cannot run a hook on this host.");
+            saved = file.write(updated, "Rollouts cannot run a hook on this host.");
         }
     }
 }

@@ -116,7 +116,9 @@ public final class ClusterKey {
      */
     static NextStep copyStep() {
         return new NextStep(
-                "To copy the key, run as root for each other HOST", "ssh root@HOST " + installCommand() + " <" + FILE);
+                        "To copy the key, run as root for each other HOST",
+                        "ssh root@HOST " + installCommand() + " <" + FILE)
+                .onlyIf(NextStep.Condition.OTHER);
     }
 
     private static String installCommand() {

@@ -106,7 +106,7 @@ public final class RolloutAuthorizer {
             return Optional.of(Notice.of("Cannot authenticate it on " + host + ".")
                     .withDetail(e.notice().summary())
                     .withDetail("If an operator started it, copy the key to that host. Otherwise, abort it.")
-                    .withNext(ABORT));
+                    .withNext(ABORT.optional()));
         }
     }
 

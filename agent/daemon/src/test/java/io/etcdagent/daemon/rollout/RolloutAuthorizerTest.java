@@ -55,7 +55,7 @@ final class RolloutAuthorizerTest {
     }
 
     private RolloutAuthorizer startAgent(String name, ClusterKey key) {
-        AuthorizationLedger ledger = new AuthorizationLedger(Optional.of(directory.resolve(name)), now);
+        AuthorizationLedger ledger = new AuthorizationLedger(directory.resolve(name), now);
         now = now.plusSeconds(1);
         return new RolloutAuthorizer(() -> key, ledger, new FakeTime(() -> 0, () -> now));
     }

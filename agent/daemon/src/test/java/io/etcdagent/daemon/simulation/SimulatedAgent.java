@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.AgentServices;
 import io.etcdagent.daemon.ClusterServices;
 import io.etcdagent.daemon.LocalHost;
@@ -15,6 +14,7 @@ import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.rollout.Rollouts;
 import java.time.Duration;
 import java.util.Optional;
