@@ -11,8 +11,10 @@ scenario_rollout_pauses_on_start_failure() {
     # The preflight passes, because the settings break only while etcd is down.
     assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
     assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
-        assert output_contains unit-active && assert output_contains banana && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused &&
+        assert output_contains unit-active && assert output_contains settings-rejected && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused &&
         assert test $((SECONDS - start_time)) -lt 60 || return 1
+    # A rollout is stored in etcd, so only the member's own agent quotes the log.
+    assert exits_with 1 ctl "$follower" diagnose && assert output_contains banana || return 1
     # The agent keeps retrying, so fixing the cause is enough.
     assert on_host "$follower" sed -i /banana/d "$(settings_file)" && assert await 90 ctl "$leader" gates >"$hosts_work/gates.out" &&
         assert exits_with 0 ctl "$leader" rollout abort && assert for_each_host remove_hook break
