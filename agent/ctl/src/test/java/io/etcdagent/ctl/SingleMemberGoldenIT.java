@@ -34,6 +34,8 @@ final class SingleMemberGoldenIT {
             Node node = cluster.node(1);
             Etcdctl etcdctl = node.etcdctl();
             cluster.beginTranscript("data");
+            // Read before the first put, because the agent may write its own keys at any time.
+            long watchRevision = etcdctl.revision() + 1;
             etcdctl.run("put", "/app/config", "v1");
             long firstRevision = etcdctl.revision();
             etcdctl.run("put", "/app/config", "line 1\nline 2");
@@ -57,7 +59,7 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "roles");
 
             etcdctl.run("del", "/app/large");
-            CtlRun watch = cluster.start(node, "watch /app/ --rev " + firstRevision);
+            CtlRun watch = cluster.start(node, "watch /app/ --rev " + watchRevision);
             watch.awaitOutput("DELETE");
             DataStream secondWatch = node.agent().client().watch(DataQuery.all(), TIMEOUT);
             try (secondWatch) {
