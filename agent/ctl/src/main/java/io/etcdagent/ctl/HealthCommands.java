@@ -21,6 +21,7 @@ import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutView;
@@ -149,15 +150,17 @@ final class HealthCommands {
             }
             String warning = view.coordinationWarning();
             DisruptionView disruption = view.disruption();
+            List<NextStep> steps = new ArrayList<>(view.next());
             if (disruption != null && warning != null && warning.contains(disruption.operation())) {
-                // The warning already describes the disruption.
+                // The warning already describes the disruption and how to end it.
+                steps.removeAll(disruption.releaseSteps());
                 disruption = null;
             }
             lines.addAll(formatMaintenance(disruption, view.rollout()));
             if (warning != null && !warning.isEmpty()) {
                 lines.addAll(formatWarning(warning));
             }
-            lines.addAll(NoticeLayout.formatNextSteps(view.next()));
+            lines.addAll(NoticeLayout.formatNextSteps(steps));
             return lines;
         }
 

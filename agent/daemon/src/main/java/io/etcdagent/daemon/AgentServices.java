@@ -23,6 +23,7 @@ import io.etcdagent.daemon.storage.SandboxMounts;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import java.util.List;
 import java.util.Optional;
@@ -221,8 +222,8 @@ public final class AgentServices {
                                 .formatError()
                                 .map(error -> "This agent cannot take part in the rollout: " + error + "."))
                 .flatMap(Optional::stream);
-        Stream<String> peerUrlProblem =
-                findOutdatedPeerUrl().stream().flatMap(change -> Stream.of(change.describe(), PeerUrlChange.REMEDY));
+        Stream<String> peerUrlProblem = findOutdatedPeerUrl().stream()
+                .flatMap(change -> Stream.of(change.describe(), NextStep.join(PeerUrlChange.NEXT_STEPS)));
         return Stream.concat(problems, peerUrlProblem).toList();
     }
 

@@ -33,8 +33,10 @@ import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.DiagnosisReport;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.LongSupplier;
 
 /**
@@ -58,6 +60,9 @@ final class HostServices implements AgentCore.Extension {
     private final DiskSpaceReports diskSpace;
     private final Backups backups;
 
+    /** Each diagnosis holds a large part of etcd's log in memory, so only one runs at a time. */
+    private final Time.Mutex diagnosisMutex;
+
     HostServices(
             ConfigTracker configTracker,
             Platform platform,
@@ -74,6 +79,7 @@ final class HostServices implements AgentCore.Extension {
         this.cluster = cluster;
         this.rollbacks = rollbacks;
         Time time = host.time();
+        diagnosisMutex = time.mutex();
         LongSupplier nanoClock = time::nanos;
         HealthMonitor health = cluster.health();
 
@@ -183,7 +189,9 @@ final class HostServices implements AgentCore.Extension {
 
     /** Diagnoses the local member, including preflight findings for its next start. */
     DiagnosisReport diagnose() {
-        return NextStartDiagnosis.merge(diagnostics.get(), runPreflight());
+        AtomicReference<DiagnosisReport> report = new AtomicReference<>();
+        diagnosisMutex.run(() -> report.set(NextStartDiagnosis.merge(diagnostics.get(), runPreflight())));
+        return Objects.requireNonNull(report.get());
     }
 
     private PreflightReport runPreflight() {

@@ -203,9 +203,8 @@ public final class HealthApi implements AgentApi.Health {
         return monitor.members();
     }
 
-    /** Synchronized, because each diagnosis holds a large part of etcd's log in memory. */
     @Override
-    public synchronized DiagnosisReport diagnosis() {
+    public DiagnosisReport diagnosis() {
         return diagnostics.get();
     }
 

@@ -104,6 +104,11 @@ public class BackupFiles {
 
     /** Returns all backups, latest first, including corrupt ones. */
     public List<Backup> list() throws IOException {
+        return list(directory);
+    }
+
+    /** Returns the backups in a directory, latest first. */
+    public static List<Backup> list(Path directory) throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             return files.flatMap(file -> parse(file).stream())
                     .sorted(Comparator.comparing(Backup::startedAt).reversed())

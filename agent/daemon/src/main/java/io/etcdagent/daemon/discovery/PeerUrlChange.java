@@ -2,6 +2,7 @@ package io.etcdagent.daemon.discovery;
 
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.UrlHost;
+import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.util.Collections;
 import java.util.List;
@@ -21,9 +22,9 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
     /** The command that applies the change to the member list. */
     public static final String UPDATE_COMMAND = "etcd-agentctl update-peer-url";
 
-    /** Has no final period, because it ends with the command. */
-    public static final String REMEDY =
-            "If the setting is wrong, revert it. If the address has changed, run: " + UPDATE_COMMAND;
+    public static final List<NextStep> NEXT_STEPS = List.of(
+            NextStep.manual("If the setting is wrong, revert it"),
+            new NextStep("If the address has changed, run", UPDATE_COMMAND));
 
     private static final String SETTING = "initial-advertise-peer-urls";
     private static final Pattern IP_ADDRESS = Pattern.compile("[\\d.]+|\\[.*]");

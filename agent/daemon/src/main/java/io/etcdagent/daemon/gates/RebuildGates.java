@@ -120,12 +120,18 @@ public final class RebuildGates {
      * @param index the consistent index
      * @param memberIds the hexadecimal IDs of the members stored in the file
      * @param error a sentence that explains why the file is unusable; empty if it is usable
+     * @param latestBackup the name of the latest local backup, which is suggested instead of an unreadable file
      */
     public record DataSource(
-            String description, long revision, long index, Set<String> memberIds, Optional<String> error) {
+            String description,
+            long revision,
+            long index,
+            Set<String> memberIds,
+            Optional<String> error,
+            Optional<String> latestBackup) {
 
-        public static DataSource unreadable(String reason) {
-            return new DataSource("no data", 0, 0, Set.of(), Optional.of(reason));
+        public static DataSource unreadable(String reason, Optional<String> latestBackup) {
+            return new DataSource("no data", 0, 0, Set.of(), Optional.of(reason), latestBackup);
         }
 
         public boolean isReadable() {
@@ -251,8 +257,14 @@ public final class RebuildGates {
                     source.error().get(),
                     "Run the rebuild on another host, or use a backup.",
                     new NextStep("To list the backups", "etcd-agentctl backup list"),
-                    new NextStep("To rebuild from a backup", "etcd-agentctl rebuild --backup FILE")
-                            .onlyIf(Condition.LOSS_ACCEPTED));
+                    source.latestBackup()
+                            .map(name -> new NextStep(
+                                            "To preview a rebuild from the latest backup on this host",
+                                            "etcd-agentctl rebuild --dry-run --backup " + ShellWords.quote(name))
+                                    .onlyIf(Condition.LOSS_ACCEPTED))
+                            .orElseGet(() -> new NextStep(
+                                            "To rebuild from a backup", "etcd-agentctl rebuild --backup FILE")
+                                    .optional()));
         }
         return pass("The new cluster will be created from " + source.description() + ".");
     }

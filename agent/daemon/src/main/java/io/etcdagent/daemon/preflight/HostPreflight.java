@@ -230,7 +230,7 @@ public final class HostPreflight implements Preflight {
         PeerUrlChange change =
                 PeerUrlChange.find(member.get(), nextStart.settings()).orElse(null);
         if (change != null) {
-            return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), PeerUrlChange.REMEDY));
+            return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), PeerUrlChange.NEXT_STEPS));
         }
         List<URI> listedUrls = member.get().peerUrls();
         // Only a change is reported, because NAT or a proxy may explain a constant difference.

@@ -38,7 +38,7 @@ class RebuildGatesTest {
     private Optional<String> otherClusters = Optional.empty();
     private List<Peer> peers = List.of(unresponsivePeer(DEAD), unresponsivePeer(DEAD));
     private LocalState local = new LocalState(true, OptionalLong.of(41));
-    private DataSource source = new DataSource("db", 41, 50, Set.of(), Optional.empty());
+    private DataSource source = new DataSource("db", 41, 50, Set.of(), Optional.empty(), Optional.empty());
     private Lag lag = new Lag(OptionalLong.of(50), 50);
     private WalState wal = new WalState.Backlog(0, 0);
     private Optional<String> corruption = Optional.empty();
@@ -225,7 +225,7 @@ class RebuildGatesTest {
 
     @Test
     void dataSource_unreadable_suggestsBackup() {
-        source = DataSource.unreadable("There is no usable data: /data does not exist.");
+        source = DataSource.unreadable("There is no usable data: /data does not exist.", Optional.empty());
 
         assertEquals(GateId.DATA_SOURCE.wireName(), Gate.joinNames(failedGates(Set.of())));
         assertTrue(assertHardFailure(GateId.DATA_SOURCE).next().toString().contains("--backup FILE"));

@@ -81,6 +81,9 @@ final class Scheduler {
      */
     private static final int CALLS_PER_YIELD = 32;
 
+    /** Ends a wait for steps when no other thread is left to take them. */
+    private static final Duration MAX_IDLE_TIME = Duration.ofHours(1);
+
     private static final int MAX_LINE_LENGTH = 240;
 
     /** If set, only this seed is run. */
@@ -337,7 +340,7 @@ final class Scheduler {
      */
     void sleepSteps(int count) {
         int targetStep = steps.get() + count;
-        waitUntil(() -> steps.get() >= targetStep, FOREVER, "sleep for", count, "steps");
+        waitUntil(() -> steps.get() >= targetStep, MAX_IDLE_TIME, "sleep for", count, "steps");
     }
 
     /**
@@ -425,7 +428,7 @@ final class Scheduler {
     }
 
     /** Ends the run. Only the first failure is reported. */
-    private void fail(String reason, @Nullable Throwable cause) {
+    void fail(String reason, @Nullable Throwable cause) {
         if (failure == null) {
             failure = new SimulationFailure(
                     seed,

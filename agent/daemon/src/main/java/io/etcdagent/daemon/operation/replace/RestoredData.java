@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.discovery.EtcdSettings;
@@ -177,12 +178,27 @@ public final class RestoredData {
                     info.revision(),
                     index,
                     members.stream().map(StoredMember::id).collect(Collectors.toSet()),
-                    findBlocker(info));
+                    findBlocker(info),
+                    Optional.empty());
         } catch (IOException | CorruptionException e) {
-            return DataSource.unreadable("Cannot use the source data: " + describe(e) + "."
-                    + (backup.isPresent() && e instanceof FileSystemException
-                            ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
-                            : ""));
+            return DataSource.unreadable(
+                    "Cannot use the source data: " + describe(e) + "."
+                            + (backup.isPresent() && e instanceof FileSystemException
+                                    ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
+                                    : ""),
+                    findLatestBackup());
+        }
+    }
+
+    private Optional<String> findLatestBackup() {
+        try {
+            return BackupFiles.list(backupDirectory).stream()
+                    .filter(backup -> !backup.corrupt())
+                    .map(BackupFiles.Backup::name)
+                    .findFirst();
+        } catch (IOException e) {
+            log.debug("Cannot list the backups: {}", e.toString());
+            return Optional.empty();
         }
     }
 

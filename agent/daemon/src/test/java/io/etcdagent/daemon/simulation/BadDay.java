@@ -1,0 +1,396 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
+import io.etcdagent.daemon.simulation.SimulatedOperator.DeadEndException;
+import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
+import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.OperationKind;
+import java.net.URI;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Random;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/**
+ * One random schedule: a cluster of a random size suffers random faults while operators run random commands. When the
+ * faults end, a {@link SimulatedOperator} must be able to repair it. {@link BadDayInvariants} watches every step.
+ */
+final class BadDay {
+
+    private static final List<Integer> CLUSTER_SIZES = List.of(1, 2, 3, 3, 3, 3, 5);
+    private static final List<Fault> WEIGHTED_FAULTS = Stream.of(Fault.values())
+            .flatMap(fault -> Collections.nCopies(fault.weight(), fault).stream())
+            .toList();
+    private static final int MAX_EVENTS = 10;
+    private static final int MAX_FILE_CHANGES = 100;
+    private static final EtcdVersion INCOMPATIBLE_VERSION = new EtcdVersion(3, 7, 0);
+
+    private final Scheduler scheduler;
+    private final Random random;
+    private final Statistics statistics;
+    private final SimulatedEtcd etcd;
+    private final SimulatedClients clients;
+    private final List<String> initialNames;
+    private final RestartPolicy restartPolicy;
+    private final Inventory inventory;
+    private final BadDayInvariants invariants;
+    private final Shell shell;
+    private final Map<SimulatedHost, SimulatedHost.DiskImage> diskImages = new HashMap<>();
+
+    /** The process of the operators who are active while the faults occur. */
+    private final SimulatedTime terminals;
+
+    private BadDay(Scheduler scheduler, Statistics statistics) {
+        this.scheduler = scheduler;
+        this.statistics = statistics;
+        random = scheduler.random();
+        etcd = new SimulatedEtcd(scheduler);
+        clients = new SimulatedClients(scheduler, etcd);
+        terminals = scheduler.newProcess("operator");
+        initialNames = IntStream.rangeClosed(1, pick(CLUSTER_SIZES))
+                .mapToObj(i -> "host" + i)
+                .toList();
+        restartPolicy = pick(List.of(RestartPolicy.values()));
+        inventory = new Inventory(SimulatedHost.createCluster(scheduler, etcd, initialNames), this::provision);
+        invariants = new BadDayInvariants(scheduler, etcd, clients, inventory);
+        shell = new Shell(scheduler, etcd, this::beforeCommand);
+        inventory.hosts().forEach(this::setUp);
+        statistics.record("cluster of " + initialNames.size());
+        note("a cluster of " + initialNames.size() + " with Restart=" + restartPolicy);
+    }
+
+    static void run(Scheduler scheduler, Statistics statistics) {
+        new BadDay(scheduler, statistics).run();
+    }
+
+    private void run() {
+        clients.start(Duration.ofSeconds(5));
+        scheduler.sleep(Duration.ofSeconds(6), "await agent startup");
+        inventory.hosts().forEach(host -> diskImages.put(host, host.saveDiskImage()));
+        if (random.nextInt(3) == 0) {
+            shell.run(randomHost(), "etcd-agentctl backup now");
+        }
+        scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(40)), "let clients write");
+        for (int remaining = 1 + random.nextInt(1 + random.nextInt(MAX_EVENTS)); remaining > 0; remaining--) {
+            switch (random.nextInt(8)) {
+                case 0, 1, 2 -> startRandomCommand();
+                case 3 -> startImpatientOperator();
+                default -> inject(pick(WEIGHTED_FAULTS));
+            }
+            runForRandomTime();
+            invariants.checkHeadlines(shell);
+        }
+        endFaults();
+        repair();
+    }
+
+    private void runForRandomTime() {
+        if (random.nextBoolean()) {
+            scheduler.sleepSteps(random.nextInt(400));
+        } else {
+            scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(90)), "let agents run");
+        }
+    }
+
+    // Hosts
+
+    private SimulatedHost provision(String name) {
+        List<String> peers = random.nextBoolean()
+                ? List.of(name)
+                : Stream.concat(initialNames.stream(), Stream.of(name)).toList();
+        SimulatedHost host = SimulatedHost.createSpare(
+                scheduler, etcd, NodeSettings.of(name, peers).withExisting(peers.size() > 1));
+        host.unit().setEnabled(false);
+        setUp(host);
+        return host;
+    }
+
+    private void setUp(SimulatedHost host) {
+        host.unit().setRestartPolicy(restartPolicy);
+        invariants.watch(host);
+        host.onAgentStarted(agent -> host.checkpoints()
+                .storedCheckpoint()
+                .ifPresent(checkpoint -> statistics.record(checkpoint.kind().wireName(), Outcome.RESUMED)));
+    }
+
+    private <T> T pick(List<T> choices) {
+        return choices.get(random.nextInt(choices.size()));
+    }
+
+    private SimulatedHost randomHost() {
+        return pick(inventory.hosts());
+    }
+
+    /** Prefers a host that is running an operation, because faults are most likely to find a defect there. */
+    private SimulatedHost randomVictim() {
+        List<SimulatedHost> busyHosts = inventory.hosts().stream()
+                .filter(host -> host.checkpoints().storedCheckpoint().isPresent())
+                .toList();
+        return busyHosts.isEmpty() || random.nextInt(3) == 0 ? randomHost() : pick(busyHosts);
+    }
+
+    private void note(String event) {
+        invariants.note(event);
+    }
+
+    // Commands
+
+    private Shell.OutcomeListener beforeCommand(SimulatedHost host, Command command) {
+        if (command.isMutating()) {
+            note(host.name() + " receives " + describe(command));
+        }
+        Shell.OutcomeListener check = invariants.beforeCommand(host, command);
+        return outcome -> {
+            if (command.isMutating() || outcome == Outcome.REFUSED) {
+                statistics.record(name(command), outcome);
+                note(host.name() + ": " + name(command) + " " + outcome);
+            }
+            check.onOutcome(outcome);
+        };
+    }
+
+    private static String describe(Command command) {
+        return command instanceof Command.Operation operation
+                ? name(command) + " "
+                        + Stream.of(
+                                        operation.request().member(),
+                                        operation.request().overrides(),
+                                        operation.request().backup())
+                                .filter(Objects::nonNull)
+                                .toList()
+                : command.toString();
+    }
+
+    private static String name(Command command) {
+        if (command instanceof Command.Operation operation) {
+            return operation.request().kind().wireName();
+        }
+        return command instanceof Command.Systemctl
+                ? command.toString()
+                : command.getClass().getSimpleName();
+    }
+
+    private void startRandomCommand() {
+        SimulatedHost host = randomHost();
+        switch (random.nextInt(20)) {
+            case 0 -> host.startRollout(inventory.hosts(), Optional.empty());
+            case 1 -> randomVictim().cancel();
+            case 2 -> type(host, "etcd-agentctl backup now");
+            case 3 -> type(host, "etcd-agentctl unlock");
+            case 4 -> type(host, "etcd-agentctl restart --reboot");
+            default -> startOperation(host, pick(List.of(OperationKind.values())));
+        }
+        if (random.nextInt(4) == 0) {
+            statistics.record("two operations at once");
+            startOperation(randomHost(), pick(List.of(OperationKind.values())));
+        }
+    }
+
+    /** Usually creates the situation that the operation is meant for, and otherwise runs it by mistake. */
+    private void startOperation(SimulatedHost host, OperationKind kind) {
+        boolean justified = random.nextInt(4) != 0;
+        SimulatedHost other = randomHost();
+        switch (kind) {
+            case RESTART, STOP, START, DEFRAGMENT, LEAVE -> type(host, "etcd-agentctl " + kind.wireName());
+            case REBOOT_LOCK -> type(host, "etcd-agentctl reboot-lock acquire");
+            case RECOVER -> typeAfter(justified, Fault.DATA_WIPED, host, host, "etcd-agentctl recover");
+            case REMOVE -> typeAfter(justified, Fault.HOST_LOST, other, host, "etcd-agentctl remove " + other.name());
+            case REBUILD -> typeAfter(justified, Fault.QUORUM_LOST, host, host, "etcd-agentctl rebuild");
+            case CLEAR_ALARM -> typeAfter(justified, Fault.NOSPACE, host, host, "etcd-agentctl alarms clear");
+            case JOIN -> {
+                String line = "etcd-agentctl join " + host.agentEndpoint()
+                        + (random.nextInt(3) == 0 ? " --replace " + other.name() : "");
+                typeAfter(
+                        false,
+                        Fault.ELECTION,
+                        host,
+                        justified ? inventory.provision().orElse(other) : randomHost(),
+                        line);
+            }
+            case UPDATE_PEER_URL -> {
+                if (justified) {
+                    note("the peer URL of " + host.name() + " changes");
+                    invariants.onTampering(host);
+                    host.changeSettings(
+                            settings -> settings.withPeerUrl(URI.create("http://" + host.name() + ":2381")));
+                }
+                type(host, "etcd-agentctl update-peer-url");
+            }
+        }
+    }
+
+    private void typeAfter(boolean injectFault, Fault fault, SimulatedHost victim, SimulatedHost host, String line) {
+        if (injectFault) {
+            inject(fault, victim);
+        }
+        scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(10)), "notice the problem");
+        type(host, line);
+    }
+
+    /** Runs a command in another terminal. Its user usually takes the last of the printed steps, true or not. */
+    private void type(SimulatedHost host, String line) {
+        boolean insists = random.nextInt(4) != 0;
+        terminals.start("terminal", () -> {
+            List<NextStep> steps = shell.run(host, line).steps();
+            String lastCommand =
+                    steps.isEmpty() ? null : steps.get(steps.size() - 1).command();
+            if (insists && lastCommand != null && lastCommand.startsWith(line) && !lastCommand.contains("--force")) {
+                shell.run(host, lastCommand);
+            }
+        });
+    }
+
+    /** Starts an operator who follows the advice while the faults continue. Nothing is promised to that operator. */
+    private void startImpatientOperator() {
+        note("an operator starts to follow the advice");
+        statistics.record("operator during the faults");
+        terminals.start("impatient", () -> {
+            try {
+                new SimulatedOperator(scheduler, inventory, shell).repair();
+            } catch (DeadEndException e) {
+                scheduler.record("the operator gives up");
+            }
+        });
+    }
+
+    // Faults
+
+    private void inject(Fault fault) {
+        inject(fault, randomVictim());
+    }
+
+    private void inject(Fault fault, SimulatedHost host) {
+        note(fault + " on " + host.name());
+        statistics.record(fault.toString());
+        invariants.onFault(fault, host);
+        switch (fault) {
+            case AGENT_CRASH -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(6)));
+            case AGENT_RESTART -> host.restartAgent();
+            case AGENT_FREEZE -> {
+                Duration duration = scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(80));
+                invariants.onFreeze(host, duration);
+                host.freeze(duration);
+            }
+            case CRASH_AT_FILE_CHANGE, POWER_CUT_AT_FILE_CHANGE ->
+                host.crashBeforeFileChange(
+                        pick(List.of(Area.values())),
+                        1 + random.nextInt(1 + random.nextInt(MAX_FILE_CHANGES)),
+                        fault == Fault.POWER_CUT_AT_FILE_CHANGE);
+            case POWER_CUT -> host.reboot();
+            case ETCD_KILLED -> host.unit().kill(scheduler.randomLogDuration(Duration.ofMinutes(1)));
+            case PARTITION -> etcd.partition(host.name(), randomHost().name());
+            case ISOLATION -> etcd.isolate(host.name());
+            case PACKET_LOSS -> etcd.setLossRate(0.1 * (1 + random.nextInt(2)));
+            case ELECTION -> etcd.changeLeader();
+            case LEASE_EXPIRY ->
+                etcd.leases().stream().skip(random.nextInt(4)).findFirst().ifPresent(etcd::expire);
+            case SYSTEMCTL_FAILURE -> host.unit().failNextCalls(1 + random.nextInt(3));
+            case DATA_DELETED -> host.wipeData();
+            case DATA_WIPED -> {
+                host.unit().stopByHand();
+                scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
+                invariants.onFault(fault, host);
+                host.wipeData();
+            }
+            case DISK_WIPED -> host.wipeDisk();
+            case DATA_ROLLED_BACK -> Optional.ofNullable(diskImages.get(host)).ifPresent(host::restoreDataImage);
+            case DISK_ROLLED_BACK -> Optional.ofNullable(diskImages.get(host)).ifPresent(host::restoreDiskImage);
+            case DATA_DISK_FULL -> host.fillDisk(Area.DATA);
+            case STATE_DISK_FULL -> host.fillDisk(Area.STATE);
+            case HOST_LOST -> lose(host);
+            case QUORUM_LOST -> {
+                List<SimulatedHost> others = new ArrayList<>(inventory.hosts());
+                others.remove(host);
+                Collections.shuffle(others, random);
+                others.stream().limit((others.size() + 2) / 2).forEach(this::lose);
+            }
+            case HOST_RETURNS ->
+                inventory.hosts().stream()
+                        .filter(lost -> inventory.isLost(lost.name()))
+                        .toList()
+                        .forEach(lost -> {
+                            if (random.nextInt(4) != 0) {
+                                note(lost.name() + " returns");
+                                inventory.setLost(lost, false);
+                                lost.powerOn();
+                            }
+                        });
+            case CANNOT_AUTHENTICATE ->
+                etcd.setAccess(host.name(), pick(List.of(ClientAccess.TLS_REJECTED, ClientAccess.WRONG_PASSWORD)));
+            case FORCE_NEW_CLUSTER -> host.setForceNewCluster();
+            case WRONG_VERSION -> host.installVersion(INCOMPATIBLE_VERSION);
+            case NOSPACE -> clients.exceedQuota();
+            case STOPPED_BY_HAND -> host.unit().stopByHand();
+            case STARTED_BY_HAND -> host.unit().startByHand();
+        }
+    }
+
+    private void lose(SimulatedHost host) {
+        note(host.name() + " is lost");
+        inventory.setLost(host, true);
+        invariants.onTampering(host);
+        host.powerOff();
+    }
+
+    /** Ends the faults that no command of the product can repair. Lost hosts and lost data stay lost. */
+    private void endFaults() {
+        note("the faults end");
+        terminals.kill();
+        etcd.setLossRate(0);
+        etcd.healPartitions();
+        for (SimulatedHost host : inventory.hosts()) {
+            etcd.setAccess(host.name(), ClientAccess.GRANTED);
+            host.unit().failNextCalls(0);
+            host.crashBeforeFileChange(Area.DATA, 0, false);
+            host.freeDisk();
+            host.repairSettings();
+        }
+        invariants.onFaultsEnded();
+        scheduler.waitUntil(
+                () -> inventory.hosts().stream()
+                        .allMatch(host -> host.isAgentResponsive() || inventory.isLost(host.name())),
+                Duration.ofMinutes(10),
+                "await the agents");
+    }
+
+    private void repair() {
+        if (!hasCopyOfData()) {
+            statistics.record("end: no copy of the data is left");
+            return;
+        }
+        SimulatedOperator operator = new SimulatedOperator(scheduler, inventory, shell);
+        try {
+            operator.repair();
+            if (inventory.hasLostHost() && random.nextInt(3) == 0) {
+                inject(Fault.HOST_RETURNS);
+                statistics.record("a host returns after the repair");
+                endFaults();
+                scheduler.sleep(Duration.ofSeconds(15), "let the hosts start");
+                invariants.checkHeadlines(shell);
+                operator.repair();
+            }
+        } catch (DeadEndException e) {
+            throw invariants.violation("S8: " + e.getMessage());
+        }
+        invariants.checkRepaired(operator.dialogue());
+        statistics.record(operator.changes() == 0 ? "end: healthy without a command" : "end: healthy after the advice");
+    }
+
+    /** Returns whether a host that is not lost has a data directory or a backup with the data of a member. */
+    private boolean hasCopyOfData() {
+        return inventory.hosts().stream()
+                .filter(host -> !inventory.isLost(host.name()))
+                .flatMap(host -> host.allCopies().stream())
+                .anyMatch(copy -> copy.path().startsWith(SimulatedDisk.DATA_DIRECTORY + "/member/")
+                        || copy.path().startsWith(SimulatedDisk.BACKUP_DIRECTORY));
+    }
+}

@@ -1,0 +1,450 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Verdict;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+
+/**
+ * Checks the guarantees of the product against the simulated hosts and members, not against what the agents report.
+ * Faults can break some guarantees without any agent, so each check states which faults excuse it.
+ */
+final class BadDayInvariants {
+
+    /** The maximum age of the health check on which an agent bases a stop. */
+    private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
+
+    /** The time between the preflight and the start, in which no agent can notice a change. */
+    private static final Duration PREFLIGHT_WINDOW = Duration.ofSeconds(1);
+
+    /** The time that agents need to find another cluster. */
+    private static final Duration DETECTION_TIME = Duration.ofSeconds(30);
+
+    private static final Set<OperationKind> PLANNED_STOPS =
+            EnumSet.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.UPDATE_PEER_URL);
+    private static final Set<GateId> LOSS_GATES = EnumSet.of(
+            GateId.MEMBERS_LOST, GateId.LATEST_DATA, GateId.WAL_APPLIED, GateId.DATA_UNUSABLE, GateId.NO_CLIENT_DATA);
+
+    /** What the invariants remember about a host. */
+    private static final class HostState {
+        /** The operation for which the agent has stopped a serving member that has not become ready since. */
+        private Optional<OperationKind> plannedStop = Optional.empty();
+
+        /** Whether somebody else has changed the host since, in a way that can keep the member down. */
+        private boolean tampered;
+
+        private long tamperedAtNanos = Long.MIN_VALUE / 2;
+        private long frozenFromNanos;
+        private long frozenUntilNanos;
+        private int lastStartCount;
+        private int agentStartCount;
+    }
+
+    /** What a refusal must leave as it found it. */
+    private record Footprint(
+            boolean stopped, boolean startBlocked, Optional<MemberId> dataOwner, Optional<List<MemberId>> members) {}
+
+    private final Scheduler scheduler;
+    private final SimulatedEtcd etcd;
+    private final SimulatedClients clients;
+    private final Inventory inventory;
+    private final Map<SimulatedHost, HostState> hosts = new LinkedHashMap<>();
+    private final List<String> history = new ArrayList<>();
+    private long checkedChangeCount = -1;
+
+    /** Whether somebody else has rolled back data or started etcd harmfully, so that etcd itself can lose writes. */
+    private boolean historyBroken;
+
+    private boolean dataDestroyed;
+    private boolean networkFaulty;
+
+    /** Whether an operator has confirmed a command that announces a loss of writes. */
+    private boolean lossConfirmed;
+
+    private int eventCount;
+    private int runningCommands;
+    private Set<String> servingLeaders = Set.of();
+    private long stableSinceNanos;
+
+    BadDayInvariants(Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory) {
+        this.scheduler = scheduler;
+        this.etcd = etcd;
+        this.clients = clients;
+        this.inventory = inventory;
+        scheduler.addInvariant("the guarantees hold", this::checkStep);
+    }
+
+    void watch(SimulatedHost host) {
+        HostState state = new HostState();
+        state.lastStartCount = etcd.node(host.name()).startCount();
+        hosts.put(host, state);
+        host.unit().beforeStop(() -> checkStop(host, state));
+        host.unit().onAgentStart(() -> checkStart(host, state));
+    }
+
+    /** Adds an event to the short history that precedes the trace in a failure. */
+    void note(String event) {
+        scheduler.record(event);
+        history.add(String.format(Locale.ROOT, "%9.1f  %s", scheduler.nanos() / 1e9, event));
+    }
+
+    IllegalStateException violation(String description) {
+        return new IllegalStateException(description + "\nHistory:\n" + String.join("\n", history));
+    }
+
+    private void require(boolean condition, String description) {
+        if (!condition) {
+            scheduler.fail(String.valueOf(violation(description).getMessage()), null);
+        }
+    }
+
+    // Faults
+
+    void onFault(Fault fault, SimulatedHost host) {
+        eventCount++;
+        stableSinceNanos = scheduler.nanos();
+        switch (fault) {
+            case DATA_ROLLED_BACK, DISK_ROLLED_BACK -> {
+                historyBroken = true;
+                dataDestroyed = true;
+                onTampering(host);
+            }
+            case DATA_DELETED, DATA_WIPED, DISK_WIPED -> {
+                dataDestroyed = true;
+                onTampering(host);
+            }
+            case FORCE_NEW_CLUSTER, WRONG_VERSION, STOPPED_BY_HAND -> onTampering(host);
+            case PARTITION, ISOLATION, PACKET_LOSS, CANNOT_AUTHENTICATE -> networkFaulty = true;
+            default -> {}
+        }
+    }
+
+    void onTampering(SimulatedHost host) {
+        HostState state = state(host);
+        state.tampered = true;
+        state.tamperedAtNanos = scheduler.nanos();
+    }
+
+    void onFreeze(SimulatedHost host, Duration duration) {
+        HostState state = state(host);
+        if (state.frozenUntilNanos + PREFLIGHT_WINDOW.toNanos() < scheduler.nanos()) {
+            state.frozenFromNanos = scheduler.nanos();
+        }
+        state.frozenUntilNanos = scheduler.deadlineAfter(duration);
+    }
+
+    void onFaultsEnded() {
+        eventCount++;
+        networkFaulty = false;
+        stableSinceNanos = scheduler.nanos();
+        runningCommands = 0;
+    }
+
+    private HostState state(SimulatedHost host) {
+        return Objects.requireNonNull(hosts.get(host));
+    }
+
+    // After every step
+
+    private boolean checkStep() {
+        hosts.forEach(this::checkHost);
+        if (etcd.changeCount() != checkedChangeCount) {
+            checkedChangeCount = etcd.changeCount();
+            List<ServingCluster> clusters = etcd.servingClusters();
+            clusters.forEach(this::checkWrites);
+            Set<String> leaders = new HashSet<>();
+            clusters.forEach(cluster -> leaders.add(cluster.leader()));
+            if (!leaders.equals(servingLeaders)) {
+                servingLeaders = leaders;
+                stableSinceNanos = scheduler.nanos();
+            }
+        }
+        return true;
+    }
+
+    private void checkHost(SimulatedHost host, HostState state) {
+        EtcdNode node = etcd.node(host.name());
+        if (node.startCount() != state.lastStartCount) {
+            state.lastStartCount = node.startCount();
+            if (node.startCount() != state.agentStartCount && isStartHarmful(host)) {
+                note("systemd starts etcd harmfully on " + host.name());
+                historyBroken = true;
+            }
+        }
+        if (state.plannedStop.isEmpty()) {
+            return;
+        }
+        SimulatedUnit unit = host.unit();
+        if (node.isReady() && !unit.isDownAfterStop()) {
+            state.plannedStop = Optional.empty();
+        } else if (state.plannedStop.get() != OperationKind.STOP && unit.isStopped()) {
+            require(
+                    unit.isRescueTimerArmed()
+                            || !host.isPoweredOn()
+                            || state.tampered
+                            || historyBroken
+                            || lossConfirmed,
+                    "S3: nothing will start etcd on " + host.name());
+        }
+    }
+
+    /**
+     * S4: a serving cluster has every acknowledged write. A confirmed rebuild excuses only the writes of other clusters,
+     * including the later ones of a cluster that was declared lost.
+     */
+    private void checkWrites(ServingCluster cluster) {
+        if (historyBroken) {
+            return;
+        }
+        for (AcknowledgedWrite write : clients.acknowledged()) {
+            if (!cluster.data().contains(write)) {
+                require(
+                        lossConfirmed
+                                && !write.clusterId().equals(cluster.data().clusterId()),
+                        "S4: the cluster on " + cluster.hosts() + " lacks " + write);
+            }
+        }
+    }
+
+    // Stops and starts by an agent
+
+    /** S1 and S2: an agent stops a member only if no other is down for planned work, and after it has asked the others. */
+    private void checkStop(SimulatedHost host, HostState state) {
+        OperationKind kind = host.checkpoints()
+                .storedCheckpoint()
+                .map(OperationCheckpoint::kind)
+                .orElse(null);
+        note("the agent on " + host.name() + " stops etcd for " + kind);
+        require(kind != null || state.tampered, "S3: " + host.name() + " is stopped without a checkpoint");
+        EtcdNode node = etcd.node(host.name());
+        state.plannedStop = Optional.empty();
+        if (kind == null || !PLANNED_STOPS.contains(kind) || !node.isReady()) {
+            return;
+        }
+        List<Member> voters = node.runningData().members().voters();
+        long earliestRead = Math.min(scheduler.nanos(), recentlyFrozen(state) ? state.frozenFromNanos : Long.MAX_VALUE)
+                - MAX_CHECK_AGE.toNanos();
+        for (Member voter : voters) {
+            SimulatedHost peer =
+                    inventory.find(voter.peerUrls().get(0).getHost()).orElseThrow();
+            if (peer != host && node.hasQuorum()) {
+                boolean peerDown = state(peer).plannedStop.isPresent()
+                        && peer.data().map(EtcdData::memberId).equals(Optional.of(voter.id()));
+                require(
+                        !peerDown,
+                        "S1: " + host.name() + " is stopped while " + peer.name() + " is down for planned work");
+                require(
+                        etcd.lastRead(host.name(), peer.name())
+                                .filter(read -> read.receivedAtNanos() >= earliestRead)
+                                .isPresent(),
+                        "S2: " + host.name() + " is stopped without a recent read from " + peer.name());
+            }
+        }
+        state.plannedStop = Optional.of(kind);
+        state.tampered = isStartHarmful(host) || !host.unit().settings().equals(node.settings());
+    }
+
+    private boolean recentlyFrozen(HostState state) {
+        return state.frozenUntilNanos > 0 && state.frozenUntilNanos + PREFLIGHT_WINDOW.toNanos() >= scheduler.nanos();
+    }
+
+    /** S6: no start by an agent forks a cluster, bootstraps an empty one, or runs an incompatible version. */
+    private void checkStart(SimulatedHost host, HostState state) {
+        note("the agent on " + host.name() + " starts etcd");
+        state.agentStartCount = etcd.node(host.name()).startCount() + 1;
+        long preflightNanos =
+                (recentlyFrozen(state) ? state.frozenFromNanos : scheduler.nanos()) - PREFLIGHT_WINDOW.toNanos();
+        if (state.tamperedAtNanos >= preflightNanos) {
+            historyBroken |= isStartHarmful(host);
+            return;
+        }
+        require(
+                !isStartHarmful(host),
+                "S6: the agent on " + host.name() + " starts etcd without data or with force-new-cluster");
+        boolean hasPeers =
+                host.data().map(data -> data.members().members().size() > 1).orElse(false);
+        require(
+                !hasPeers
+                        || host.unit().settings().version().equals(NodeSettings.DEFAULT_VERSION)
+                        || historyBroken
+                        || wasUpgraded(host),
+                "S6: the agent on " + host.name() + " starts an incompatible version");
+    }
+
+    private static boolean wasUpgraded(SimulatedHost host) {
+        return host.data()
+                .flatMap(EtcdData::clusterVersion)
+                .filter(version -> version.minor() != NodeSettings.DEFAULT_VERSION.minor())
+                .isPresent();
+    }
+
+    private static boolean isStartHarmful(SimulatedHost host) {
+        return !host.unit().isStartBlocked()
+                && (host.unit().settings().forceNewCluster() || host.data().isEmpty());
+    }
+
+    // Commands
+
+    /** Returns the checks of S4 and S7 for a command that is about to be sent. */
+    Shell.OutcomeListener beforeCommand(SimulatedHost host, Command command) {
+        if (command == Command.Systemctl.STOP_ETCD) {
+            onTampering(host);
+        }
+        if (command.isMutating() && announcesLoss(command)) {
+            lossConfirmed = true;
+        }
+        boolean undisturbed = runningCommands++ == 0 && isQuiet();
+        int eventsBefore = ++eventCount;
+        Footprint before = footprint(host);
+        Optional<EtcdData> oldData = host.data();
+        return outcome -> {
+            runningCommands--;
+            if (undisturbed && eventCount == eventsBefore && (outcome == Outcome.REFUSED || !command.isMutating())) {
+                checkUnchanged(before, footprint(host), command);
+            }
+            if (outcome == Outcome.SUCCEEDED
+                    && command.isMutating()
+                    && command instanceof Command.Operation operation
+                    && eventCount == eventsBefore) {
+                oldData.ifPresent(data -> checkDiscardedData(host, data, operation.request()));
+            }
+        };
+    }
+
+    private static boolean announcesLoss(Command command) {
+        if (command instanceof Command.Operation operation) {
+            OperationRequest request = operation.request();
+            return request.backup() != null
+                    || GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of())).stream()
+                            .anyMatch(LOSS_GATES::contains);
+        }
+        return command instanceof Command.AcceptRollback;
+    }
+
+    /** Returns whether no agent has unfinished work that could change anything by itself. */
+    private boolean isQuiet() {
+        return hosts.keySet().stream()
+                        .allMatch(host -> host.checkpoints().storedCheckpoint().isEmpty()
+                                && !host.unit().isStopping()
+                                && !host.unit().isRescueTimerArmed()
+                                && (host.isIdle() || inventory.isLost(host.name())))
+                && etcd.committedKeys(SimulatedAgent.KEYS.disruption()).isEmpty()
+                && etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).isEmpty();
+    }
+
+    private Footprint footprint(SimulatedHost host) {
+        List<ServingCluster> clusters = etcd.servingClusters();
+        return new Footprint(
+                host.unit().isStopped(),
+                host.unit().isStartBlocked(),
+                host.data().map(EtcdData::memberId),
+                clusters.size() == 1 && !historyBroken
+                        ? Optional.of(clusters.get(0).data().members().members().stream()
+                                .map(Member::id)
+                                .toList())
+                        : Optional.empty());
+    }
+
+    /** S7: a refusal changes nothing. etcd itself can still create data, or gain or lose its quorum. */
+    private void checkUnchanged(Footprint before, Footprint after, Command command) {
+        require(
+                before.stopped() == after.stopped()
+                        && before.startBlocked() == after.startBlocked()
+                        && (before.dataOwner().isEmpty() || before.dataOwner().equals(after.dataOwner()))
+                        && (before.members().isEmpty()
+                                || after.members().isEmpty()
+                                || before.members().equals(after.members())),
+                "S7: the refused " + command + " changed " + before + " to " + after);
+    }
+
+    /** S4: even where etcd has lost writes, an agent moves their last copy aside only after a confirmation. */
+    private void checkDiscardedData(SimulatedHost host, EtcdData oldData, OperationRequest request) {
+        EtcdData newData = host.data().orElse(null);
+        if (newData != null && request.kind().createsNewMember() && !lossConfirmed) {
+            for (AcknowledgedWrite write : clients.missingFrom(newData)) {
+                require(
+                        !oldData.contains(write),
+                        "S4: " + request.kind() + " on " + host.name() + " discards " + write
+                                + " without a confirmation");
+            }
+        }
+    }
+
+    // Reports
+
+    /** S9: while two clusters serve, no host that knows the addresses of both reports healthy. */
+    void checkHeadlines(Shell shell) {
+        if (servingLeaders.size() < 2 || networkFaulty) {
+            return;
+        }
+        long since = stableSinceNanos;
+        scheduler.sleep(DETECTION_TIME, "let the agents find the other cluster");
+        for (SimulatedHost host : inventory.reachableHosts()) {
+            boolean healthy = shell.health(host)
+                    .filter(report -> report.verdict() == Verdict.HEALTHY)
+                    .isPresent();
+            require(
+                    !healthy || since != stableSinceNanos || countVisibleClusters(host) < 2,
+                    "S9: " + host.name() + " reports healthy while two clusters serve");
+        }
+    }
+
+    private long countVisibleClusters(SimulatedHost host) {
+        Set<String> knownHosts =
+                new HashSet<>(host.unit().settings().initialPeers().keySet());
+        host.data().ifPresent(data -> data.members().members().forEach(member -> knownHosts.add(member.name())));
+        return etcd.servingClusters().stream()
+                .filter(cluster -> cluster.hosts().stream().anyMatch(knownHosts::contains))
+                .count();
+    }
+
+    /** S8 and S9: once the product reports a healthy cluster, there is one, and it has no unfinished work. */
+    void checkRepaired(String dialogue) {
+        String suffix = "\nDialogue:\n" + dialogue;
+        List<ServingCluster> clusters = etcd.servingClusters();
+        require(
+                clusters.stream().anyMatch(this::isHealthy),
+                "S9: a healthy cluster is reported, but there is none" + suffix);
+        for (ServingCluster cluster : clusters) {
+            for (String name : cluster.hosts()) {
+                require(
+                        !isHealthy(cluster)
+                                || countVisibleClusters(inventory.find(name).orElseThrow()) < 2,
+                        "S8: two clusters serve after the repair" + suffix);
+            }
+        }
+        if (!dataDestroyed) {
+            List<EtcdData> copies = inventory.hosts().stream()
+                    .flatMap(host -> host.allCopies().stream())
+                    .map(SimulatedHost.DataCopy::data)
+                    .toList();
+            for (AcknowledgedWrite write : clients.acknowledged()) {
+                require(
+                        historyBroken || copies.stream().anyMatch(data -> data.contains(write)),
+                        "S4: no disk has " + write + " any more");
+            }
+        }
+    }
+
+    private boolean isHealthy(ServingCluster cluster) {
+        List<Member> members = cluster.data().members().members();
+        return members.size() == cluster.hosts().size()
+                && members.stream().noneMatch(Member::learner)
+                && cluster.data().alarms().isEmpty();
+    }
+}

@@ -1,0 +1,69 @@
+package io.etcdagent.daemon.simulation;
+
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Function;
+
+/** What an operator knows without the product: which hosts exist, which are lost, and how to get a new one. */
+final class Inventory {
+
+    private static final int MAX_HOSTS = 7;
+
+    private final List<SimulatedHost> hosts;
+    private final Set<String> lostHosts = new HashSet<>();
+    private final Function<String, SimulatedHost> provisioner;
+
+    /**
+     * Creates an inventory.
+     *
+     * @param provisioner installs etcd and the agent on a new host with the given name
+     */
+    Inventory(List<SimulatedHost> hosts, Function<String, SimulatedHost> provisioner) {
+        this.hosts = new ArrayList<>(hosts);
+        this.provisioner = provisioner;
+    }
+
+    /** Returns all hosts, including the lost ones. */
+    List<SimulatedHost> hosts() {
+        return Collections.unmodifiableList(hosts);
+    }
+
+    /** Returns the hosts that the operator can log in to. */
+    List<SimulatedHost> reachableHosts() {
+        return hosts.stream().filter(SimulatedHost::isPoweredOn).toList();
+    }
+
+    Optional<SimulatedHost> find(String name) {
+        return hosts.stream().filter(host -> host.name().equals(name)).findFirst();
+    }
+
+    boolean isLost(String name) {
+        return lostHosts.contains(name);
+    }
+
+    boolean hasLostHost() {
+        return !lostHosts.isEmpty();
+    }
+
+    void setLost(SimulatedHost host, boolean lost) {
+        if (lost) {
+            lostHosts.add(host.name());
+        } else {
+            lostHosts.remove(host.name());
+        }
+    }
+
+    /** Adds a new host, unless there are too many already. */
+    Optional<SimulatedHost> provision() {
+        if (hosts.size() == MAX_HOSTS) {
+            return Optional.empty();
+        }
+        SimulatedHost host = provisioner.apply("host" + (hosts.size() + 1));
+        hosts.add(host);
+        return Optional.of(host);
+    }
+}

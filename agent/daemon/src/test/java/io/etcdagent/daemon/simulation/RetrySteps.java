@@ -1,0 +1,45 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.ShellWords;
+import java.util.List;
+import java.util.Optional;
+
+/** Composes the retry that etcd-agentctl prints after a refusal: the same command with the options of the gates. */
+public final class RetrySteps {
+
+    private RetrySteps() {}
+
+    /** Returns the retry, or empty if a failed gate offers no option. */
+    public static Optional<NextStep> find(String line, List<GateView> gates) {
+        StringBuilder command = new StringBuilder(line);
+        Optional<Condition> condition = Optional.empty();
+        for (GateView gate : gates) {
+            RetryOption retry = gate.retryWith();
+            if (retry == null) {
+                if (!gate.passed()) {
+                    return Optional.empty();
+                }
+                continue;
+            }
+            String value = retry.value();
+            String option = " " + retry.option() + (value == null ? "" : " " + ShellWords.quote(value));
+            if (!line.contains(option)) {
+                command.append(option);
+            }
+            if (retry.option().equals(RetryOption.OVERRIDE)
+                    && !condition.equals(Optional.of(Condition.LOSS_ACCEPTED))) {
+                condition = Optional.of(gate.is(GateId.HOST_LOST) ? Condition.HOST_LOST : Condition.LOSS_ACCEPTED);
+            }
+        }
+        if (condition.isPresent() && !line.contains("--reason")) {
+            command.append(" --reason 'confirmed by the operator'");
+        }
+        NextStep step = new NextStep("To proceed", command.toString());
+        return Optional.of(condition.map(step::onlyIf).orElse(step));
+    }
+}

@@ -1,0 +1,336 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.http.ApiException;
+import io.etcdagent.daemon.http.Caller;
+import io.etcdagent.daemon.http.Role;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.simulation.Command.Report;
+import io.etcdagent.daemon.simulation.Command.Systemctl;
+import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.AcceptedRollback;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.BackupsView.BackupTask;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.LockView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NodeView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Problem;
+import java.net.URI;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.stream.Collectors;
+
+/** Runs command lines on the simulated hosts. Like etcd-agentctl, it reaches an agent only through its API. */
+final class Shell {
+
+    private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
+
+    /** After this time the operator presses Ctrl-C, and the operation continues in the background. */
+    private static final Duration FOLLOW_TIMEOUT = Duration.ofSeconds(90);
+
+    /**
+     * What a command prints.
+     *
+     * @param summary the text for the dialogue, which no decision depends on
+     */
+    record Output(Outcome outcome, String summary, List<NextStep> steps) {
+
+        private static Output succeeded(String summary, List<NextStep> steps) {
+            return new Output(Outcome.SUCCEEDED, summary, steps);
+        }
+    }
+
+    /** Observes the requests that can change something. */
+    interface Listener {
+        /** Called before a request is sent. Returns the action to run when its outcome is known. */
+        OutcomeListener beforeCommand(SimulatedHost host, Command command);
+    }
+
+    interface OutcomeListener {
+        void onOutcome(Outcome outcome);
+    }
+
+    private static final class AgentUnreachableException extends Exception {
+        private static final long serialVersionUID = 1;
+    }
+
+    private interface Action {
+        Output run() throws ApiException, RequestRefusedException, EtcdException, AgentUnreachableException;
+    }
+
+    private final Scheduler scheduler;
+    private final SimulatedEtcd etcd;
+    private final Listener listener;
+
+    Shell(Scheduler scheduler, SimulatedEtcd etcd, Listener listener) {
+        this.scheduler = scheduler;
+        this.etcd = etcd;
+        this.listener = listener;
+    }
+
+    /** Runs a command line, answers its prompts, and returns the output of its last command. */
+    Output run(SimulatedHost host, String line) {
+        scheduler.record(host.name(), "$", line);
+        Output output = Output.succeeded("", List.of());
+        for (CommandParser.Part part : CommandParser.parse(line)) {
+            if (!part.requiresSuccess() || output.outcome() == Outcome.SUCCEEDED) {
+                output = run(host, line.substring(Math.max(0, line.lastIndexOf("etcd-agentctl"))), part.command());
+            }
+        }
+        scheduler.record(host.name(), ">", output.outcome(), output.summary());
+        return output;
+    }
+
+    /** Runs {@code etcd-agentctl health}. Returns empty if the agent does not respond. */
+    Optional<HealthReport> health(SimulatedHost host) {
+        try {
+            return host.call(api -> api.health().freshHealth());
+        } catch (ApiException | RequestRefusedException e) {
+            throw new IllegalStateException("health must not fail", e);
+        }
+    }
+
+    static String summarize(HealthReport report) {
+        return "cluster " + report.cluster().id() + " is "
+                + report.cluster().verdict().wireName() + " " + report.cluster().reasons() + ", node is "
+                + report.node().verdict().wireName() + " " + report.node().reasons();
+    }
+
+    private Output run(SimulatedHost host, String line, Command command) {
+        if (command instanceof Report report) {
+            return attempt(line, () -> report(host, report));
+        }
+        if (command instanceof Command.Operation operation && operation.asksFirst()) {
+            return attempt(line, () -> runIfConfirmed(host, line, operation.request()));
+        }
+        OutcomeListener outcomeListener = listener.beforeCommand(host, command);
+        Output output = attempt(line, () -> execute(host, line, command));
+        outcomeListener.onOutcome(output.outcome());
+        return output;
+    }
+
+    private static Output attempt(String line, Action action) {
+        try {
+            return action.run();
+        } catch (ApiException e) {
+            Problem problem = e.problem();
+            return format(
+                    Outcome.REFUSED,
+                    line,
+                    Objects.requireNonNullElse(problem.notice(), Notice.of(problem.detail())),
+                    Objects.requireNonNullElse(problem.gates(), List.of()));
+        } catch (RequestRefusedException e) {
+            return format(Outcome.REFUSED, line, e.notice(), e.failedGates());
+        } catch (EtcdException e) {
+            return new Output(Outcome.FAILED, e.getMessage(), List.of());
+        } catch (AgentUnreachableException e) {
+            return new Output(Outcome.UNKNOWN, "The agent does not respond.", List.of());
+        }
+    }
+
+    private static Output format(Outcome outcome, String line, Notice notice, List<GateView> gates) {
+        List<GateView> causes = GateView.rootCauses(gates).stream()
+                .filter(gate -> !gate.passed())
+                .toList();
+        List<NextStep> steps = new ArrayList<>();
+        causes.forEach(gate -> steps.addAll(gate.next()));
+        steps.addAll(notice.next());
+        if (outcome == Outcome.REFUSED && !causes.isEmpty()) {
+            RetrySteps.find(line, gates).ifPresent(steps::add);
+        }
+        String summary = notice.summary() + " " + String.join(" ", notice.details())
+                + causes.stream()
+                        .map(gate -> " [" + gate.name() + ": " + gate.evidence() + "]")
+                        .collect(Collectors.joining());
+        return new Output(outcome, summary, steps);
+    }
+
+    private static <T> T call(SimulatedHost host, SimulatedHost.ApiCall<T> call)
+            throws ApiException, RequestRefusedException, AgentUnreachableException {
+        return host.call(call).orElseThrow(AgentUnreachableException::new);
+    }
+
+    private static Output report(SimulatedHost host, Report report)
+            throws ApiException, RequestRefusedException, AgentUnreachableException {
+        return switch (report) {
+            case HEALTH -> {
+                HealthReport health = call(host, api -> api.health().freshHealth());
+                yield Output.succeeded(summarize(health), health.next());
+            }
+            case STATUS -> {
+                NodeView view = call(host, api -> api.health().node());
+                OperationView operation = view.operation();
+                yield Output.succeeded(
+                        (operation == null ? "idle" : operation.message()) + ", warning: " + view.coordinationWarning(),
+                        view.next());
+            }
+            case DIAGNOSE -> {
+                DiagnosisReport diagnosis = call(host, api -> api.health().diagnosis());
+                yield Output.succeeded(
+                        diagnosis.findings().stream().map(FindingView::id).toList() + " " + diagnosis.summary(),
+                        diagnosis.findings().stream()
+                                .flatMap(finding -> finding.nextSteps().stream())
+                                .toList());
+            }
+            case GATES ->
+                format(
+                        Outcome.SUCCEEDED,
+                        "",
+                        Notice.of("Gates:"),
+                        call(host, api -> api.health().gates()).gates());
+            case LOCK, UNLOCK_OPTIONS -> {
+                LockView lock = call(host, api -> api.locks().lock());
+                LockView.DisruptionView record = lock.disruption();
+                yield Output.succeeded(
+                        String.valueOf(record),
+                        report == Report.LOCK && record != null ? record.releaseSteps() : lock.next());
+            }
+            case OTHER -> Output.succeeded("", List.of());
+        };
+    }
+
+    /** Shows the plan and confirms it. A rebuild is confirmed with the cluster name that the plan shows. */
+    private Output runIfConfirmed(SimulatedHost host, String line, OperationRequest request)
+            throws ApiException, RequestRefusedException, AgentUnreachableException {
+        OperationView plan = runOperation(host, request.withDryRun(true));
+        if (plan.state() != OperationState.SUCCEEDED || plan.skipped()) {
+            Output output = format(line, plan);
+            listener.beforeCommand(host, new Command.Operation(request.withDryRun(true), false))
+                    .onOutcome(output.outcome());
+            return output;
+        }
+        String cluster = plan.gates().stream()
+                .filter(gate -> gate.is(GateId.CONFIRMED))
+                .findFirst()
+                .map(GateView::retryWith)
+                .map(GateView.RetryOption::value)
+                .orElse(plan.targetCluster());
+        return run(host, line, new Command.Operation(request.withCluster(cluster), false));
+    }
+
+    private Output execute(SimulatedHost host, String line, Command command)
+            throws ApiException, RequestRefusedException, EtcdException, AgentUnreachableException {
+        if (command instanceof Command.Operation operation) {
+            OperationView result = runOperation(host, operation.request());
+            if (operation.request().dryRun()
+                    && result.kind() == OperationKind.REBUILD
+                    && result.state() == OperationState.SUCCEEDED) {
+                return Output.succeeded(
+                        result.message(),
+                        RetrySteps.find(line.replace(" --dry-run", ""), result.gates()).stream()
+                                .toList());
+            }
+            return format(line, result);
+        }
+        if (command instanceof Command.AcceptRollback accept) {
+            AcceptedRollback result = call(
+                    host,
+                    api -> api.rollbackAcceptor()
+                            .accept(
+                                    OPERATOR.name(),
+                                    accept.request().reason(),
+                                    accept.request().force()));
+            return Output.succeeded("Accepted.", result.next());
+        }
+        if (command instanceof Command.Backup) {
+            return backUp(host);
+        }
+        if (command instanceof Command.Unlock unlock) {
+            call(host, api -> api.locks().unlock(unlock.request(), OPERATOR));
+        } else if (command instanceof Command.Cancel cancel) {
+            call(host, api -> api.operations().cancel(cancel.operation(), OPERATOR));
+        } else if (command instanceof Command.RemoveMember remove) {
+            etcdctl(host).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
+        } else if (command instanceof Command.PromoteMember promote) {
+            etcdctl(host).promoteMember(MemberId.parse(promote.id()), CALL_TIMEOUT);
+        } else {
+            systemctl(host, (Systemctl) command);
+        }
+        return Output.succeeded("", List.of());
+    }
+
+    private OperationView runOperation(SimulatedHost host, OperationRequest request)
+            throws ApiException, RequestRefusedException, AgentUnreachableException {
+        OperationView operation = call(host, api -> api.operations().start(request, Optional.empty(), OPERATOR));
+        String id = operation.id();
+        long deadline = scheduler.deadlineAfter(FOLLOW_TIMEOUT);
+        while (operation.state() == OperationState.RUNNING && scheduler.nanos() < deadline) {
+            scheduler.sleep(POLL_INTERVAL, "follow", id);
+            try {
+                operation = call(host, api -> api.operations().operation(id));
+            } catch (ApiException e) {
+                // The agent has restarted and forgotten the operation, which is not a refusal.
+                throw new AgentUnreachableException();
+            }
+        }
+        return operation;
+    }
+
+    private static Output format(String line, OperationView operation) {
+        Outcome outcome = switch (operation.state()) {
+            case SUCCEEDED -> Outcome.SUCCEEDED;
+            case REFUSED -> Outcome.REFUSED;
+            case CANCELED, FAILED -> Outcome.FAILED;
+            case RUNNING -> Outcome.UNKNOWN;
+        };
+        return format(
+                outcome,
+                line,
+                Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message())),
+                operation.gates());
+    }
+
+    private Output backUp(SimulatedHost host) throws ApiException, RequestRefusedException, AgentUnreachableException {
+        BackupTask task = call(host, api -> api.backupStarter().start(new BackupRequest(false)))
+                .task();
+        while (task != null && task.state() == OperationState.RUNNING) {
+            scheduler.sleep(POLL_INTERVAL, "await the backup");
+            task = call(host, api -> api.backups().get()).task();
+        }
+        boolean succeeded = task != null && task.state() == OperationState.SUCCEEDED;
+        return new Output(succeeded ? Outcome.SUCCEEDED : Outcome.FAILED, String.valueOf(task), List.of());
+    }
+
+    /** Connects to a member of the cluster that the host's agent reports as healthy, or else to the local one. */
+    private EtcdConnection etcdctl(SimulatedHost host) {
+        String endpoint = health(host).stream()
+                .flatMap(report -> report.members().stream())
+                .filter(member -> member.verdict() == HealthReport.MemberVerdict.HEALTHY && !member.learner())
+                .findFirst()
+                .map(HealthReport.MemberHealth::endpoint)
+                .orElse(host.agentEndpoint().toString());
+        return etcd.connections(host.name(), scheduler.newProcess("etcdctl")).get(URI.create(endpoint));
+    }
+
+    private void systemctl(SimulatedHost host, Systemctl command) {
+        SimulatedUnit unit = host.unit();
+        switch (command) {
+            case START_ETCD -> unit.startByHand();
+            case STOP_ETCD -> {
+                unit.stopByHand();
+                scheduler.waitUntil(() -> !unit.isStopping(), FOLLOW_TIMEOUT, "await stop");
+            }
+            case ENABLE_ETCD -> unit.setEnabled(true);
+            case RESTART_AGENT -> host.restartAgent();
+            // systemd restarts a simulated agent by itself.
+            case START_AGENT -> {}
+        }
+    }
+}

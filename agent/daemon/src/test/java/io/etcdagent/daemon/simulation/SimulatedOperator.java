@@ -1,0 +1,321 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.simulation.Shell.Output;
+import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.Verdict;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/**
+ * An operator who runs {@code health} on every host, and then only the commands that the product prints, exactly as
+ * printed and on the hosts that it names. It knows nothing about etcd, and does not read the purpose of a step.
+ *
+ * <p>It follows the latest output first, and starts over with {@code health} after each change. It waits before it
+ * confirms that the quorum is lost, waits again before it accepts a loss of writes, and never takes an optional step.
+ */
+final class SimulatedOperator {
+
+    /** The pauses while no step helps. In total, they exceed the time after which a member is reported as absent. */
+    private static final List<Duration> PAUSES =
+            Stream.of(15, 30, 60, 300, 600, 3000).map(Duration::ofSeconds).toList();
+
+    private static final Duration CHANGE_DELAY = Duration.ofSeconds(6);
+    private static final int MAX_CHANGES = 25;
+    private static final int LOSS_RELUCTANCE = 2;
+    private static final int BACKUP_RELUCTANCE = 10;
+
+    /** How often a command may take effect in the same situation. A repetition can be due to timing. */
+    private static final int MAX_REPETITIONS = 3;
+
+    /** Thrown when the advice does not lead to a healthy cluster. */
+    static final class DeadEndException extends Exception {
+        private static final long serialVersionUID = 1;
+
+        private DeadEndException(String message) {
+            super(message);
+        }
+    }
+
+    /**
+     * A command to run on a host.
+     *
+     * @param host empty for a new host
+     * @param reluctance orders the tasks. Up to {@link #LOSS_RELUCTANCE}, it is the number of pauses before the task
+     */
+    private record Task(Optional<SimulatedHost> host, String line, Optional<Condition> condition, int reluctance) {
+        String key() {
+            return host.map(SimulatedHost::name).orElse("new host") + "$ " + line;
+        }
+    }
+
+    private final Scheduler scheduler;
+    private final Inventory inventory;
+    private final Shell shell;
+    private final List<String> dialogue = new ArrayList<>();
+    private final Map<String, Integer> effectsBySituation = new HashMap<>();
+    private final Map<SimulatedHost, HealthReport> reports = new LinkedHashMap<>();
+    private final List<Task> tasks = new ArrayList<>();
+    private Optional<SimulatedHost> newHost = Optional.empty();
+    private int changes;
+
+    SimulatedOperator(Scheduler scheduler, Inventory inventory, Shell shell) {
+        this.scheduler = scheduler;
+        this.inventory = inventory;
+        this.shell = shell;
+    }
+
+    /** Follows the advice until the cluster is reported as healthy and no host has a step left. */
+    void repair() throws DeadEndException {
+        int pauses = 0;
+        while (true) {
+            boolean complete = checkHealth();
+            Progress progress = followSteps(pauses);
+            if (progress == Progress.CHANGED) {
+                pauses = 0;
+                scheduler.sleep(CHANGE_DELAY, "let the change take effect");
+            } else if (complete && progress == Progress.NOTHING_TO_DO && isHealthy()) {
+                return;
+            } else if (pauses == PAUSES.size()) {
+                throw deadEnd("no step helps");
+            } else {
+                say("waits for " + PAUSES.get(pauses));
+                scheduler.sleep(PAUSES.get(pauses++), "wait for a change");
+            }
+        }
+    }
+
+    /** Returns the number of commands that may have changed something. */
+    int changes() {
+        return changes;
+    }
+
+    String dialogue() {
+        return String.join("\n", dialogue);
+    }
+
+    /** Runs {@code health} on all hosts in a random order, and returns whether each host that is not lost has responded. */
+    private boolean checkHealth() {
+        List<SimulatedHost> hosts = new ArrayList<>(inventory.reachableHosts());
+        Collections.shuffle(hosts, scheduler.random());
+        reports.clear();
+        for (SimulatedHost host : hosts) {
+            shell.health(host).ifPresent(report -> {
+                reports.put(host, report);
+                say(host.name() + "$ etcd-agentctl health", Shell.summarize(report), report.next());
+            });
+        }
+        reports.forEach((host, report) -> tasks.addAll(toTasks(host, report.next(), 0)));
+        return List.copyOf(inventory.hosts()).stream()
+                .allMatch(host -> reports.containsKey(host) || inventory.isLost(host.name()));
+    }
+
+    /** Returns whether some host is healthy, and so is every host that a healthy one lists as a member. */
+    private boolean isHealthy() {
+        List<HealthReport> healthyReports = reports.values().stream()
+                .filter(report -> report.verdict() == Verdict.HEALTHY)
+                .toList();
+        return !healthyReports.isEmpty()
+                && healthyReports.stream()
+                        .flatMap(report -> report.members().stream())
+                        .allMatch(member -> healthyReports.stream()
+                                .anyMatch(report ->
+                                        member.id().equals(report.node().memberId())));
+    }
+
+    private enum Progress {
+        CHANGED,
+        /** A step was refused, or has to wait. */
+        BLOCKED,
+        NOTHING_TO_DO
+    }
+
+    private Progress followSteps(int pauses) throws DeadEndException {
+        Set<String> attempted = new HashSet<>();
+        reports.keySet().forEach(host -> attempted.add(host.name() + "$ etcd-agentctl health"));
+        Progress progress = Progress.NOTHING_TO_DO;
+        while (!tasks.isEmpty()) {
+            Task task = Collections.min(tasks, Comparator.comparingInt(Task::reluctance));
+            tasks.remove(task);
+            if (!isConfirmed(task) || !attempted.add(task.key())) {
+                continue;
+            }
+            if (Math.min(task.reluctance(), LOSS_RELUCTANCE) > pauses) {
+                progress = Progress.BLOCKED;
+                continue;
+            }
+            Optional<SimulatedHost> host = task.host().or(this::newHost).filter(SimulatedHost::isPoweredOn);
+            if (host.isEmpty()) {
+                continue;
+            }
+            Output output = shell.run(host.get(), task.line());
+            say(host.get().name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
+            List<Command> commands = commands(task);
+            boolean mutating = commands.stream().anyMatch(Command::isMutating);
+            if (mutating && output.outcome() != Outcome.REFUSED && output.outcome() != Outcome.FAILED) {
+                recordChange(task);
+                // systemctl prints nothing, so the operator continues with the list that the command came from.
+                List<Task> remaining = commands.get(commands.size() - 1) instanceof Command.Systemctl
+                        ? tasks.stream()
+                                .takeWhile(next -> next.condition().equals(task.condition())
+                                        && task.condition().isPresent())
+                                .toList()
+                        : toTasks(host.get(), output.steps(), 0);
+                tasks.clear();
+                tasks.addAll(remaining);
+                return Progress.CHANGED;
+            }
+            progress = mutating ? Progress.BLOCKED : progress;
+            tasks.addAll(0, toTasks(host.get(), output.steps(), task.reluctance()));
+        }
+        return progress;
+    }
+
+    private static List<Command> commands(Task task) {
+        return CommandParser.parse(task.line()).stream()
+                .map(CommandParser.Part::command)
+                .toList();
+    }
+
+    private void recordChange(Task task) throws DeadEndException {
+        if (task.host().isEmpty()) {
+            newHost = Optional.empty();
+        }
+        List<String> situation = reports.entrySet().stream()
+                .map(entry -> entry.getKey().name()
+                        + entry.getValue().verdict()
+                        + entry.getValue().members().stream()
+                                .map(member -> member.id() + member.verdict())
+                                .toList())
+                .sorted()
+                .toList();
+        if (effectsBySituation.merge(situation + task.key(), 1, Integer::sum) > MAX_REPETITIONS) {
+            throw deadEnd("the advice loops at " + task.key());
+        }
+        if (++changes > MAX_CHANGES) {
+            throw deadEnd("the advice takes more than " + MAX_CHANGES + " changes");
+        }
+    }
+
+    private Optional<SimulatedHost> newHost() {
+        if (newHost.isEmpty()) {
+            newHost = inventory.provision();
+            newHost.ifPresent(host -> scheduler.sleep(CHANGE_DELAY, "provision", host.name()));
+        }
+        return newHost;
+    }
+
+    /** Returns whether the operator can truthfully confirm the condition of a task. */
+    private boolean isConfirmed(Task task) {
+        return task.condition()
+                .map(condition -> switch (condition) {
+                    case HOST_LOST -> isSubjectLost(task);
+                    case QUORUM_LOST ->
+                        reports.values().stream()
+                                .anyMatch(report -> report.cluster().verdict() == Verdict.UNAVAILABLE);
+                    case LOSS_ACCEPTED -> true;
+                    case OTHER -> false;
+                })
+                .orElse(true);
+    }
+
+    /** Looks up the host of the member or of the operation that the command names in the health reports. */
+    private boolean isSubjectLost(Task task) {
+        Command command = commands(task).get(0);
+        if (command instanceof Command.Unlock unlock) {
+            return reports.values().stream()
+                    .flatMap(report -> Stream.ofNullable(report.disruption()))
+                    .anyMatch(record ->
+                            record.operation().equals(unlock.request().operation()) && inventory.isLost(record.host()));
+        }
+        if (command instanceof Command.Operation operation) {
+            String subject = operation.request().member();
+            return reports.values().stream()
+                    .flatMap(report -> report.members().stream())
+                    .filter(member ->
+                            member.id().equals(subject) || member.name().equals(subject))
+                    .map(MemberHealth::name)
+                    .anyMatch(inventory::isLost);
+        }
+        return inventory.hasLostHost();
+    }
+
+    private List<Task> toTasks(SimulatedHost origin, List<NextStep> steps, int minReluctance) {
+        List<Task> result = new ArrayList<>();
+        for (NextStep step : steps) {
+            String line = step.command();
+            if (line != null && step.condition() != Condition.OTHER) {
+                Optional<Condition> condition = Optional.ofNullable(step.condition());
+                int reluctance = Math.max(minReluctance, reluctance(line, condition));
+                targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, reluctance)));
+            }
+        }
+        return result;
+    }
+
+    /** Among the steps that lose writes, the operator prefers few overrides to many, and any data to a backup. */
+    private static int reluctance(String line, Optional<Condition> condition) {
+        if (condition.equals(Optional.of(Condition.LOSS_ACCEPTED))) {
+            int overrides = line.split("--override", -1).length - 1;
+            return LOSS_RELUCTANCE + overrides + (line.contains("--backup") ? BACKUP_RELUCTANCE : 0);
+        }
+        return condition.equals(Optional.of(Condition.QUORUM_LOST)) ? 1 : 0;
+    }
+
+    private List<Optional<SimulatedHost>> targets(SimulatedHost origin, NextStep step) {
+        NextStep.Target target = step.target();
+        if (target == null) {
+            return List.of(Optional.of(origin));
+        }
+        Stream<SimulatedHost> hosts = switch (target.scope()) {
+            case NAMED ->
+                target.names().stream()
+                        .map(name -> inventory
+                                .find(name)
+                                .orElseThrow(() -> new IllegalStateException("unknown host in: " + step.text())));
+            case OTHER_HOSTS -> reports.keySet().stream().filter(host -> host != origin);
+            // Only a dry run on each host shows which one has the latest data.
+            case LATEST_DATA -> reports.keySet().stream();
+            case HEALTHY_HOST ->
+                reports.entrySet().stream()
+                        .filter(entry -> entry.getValue().node().verdict() != Verdict.UNAVAILABLE)
+                        .map(Map.Entry::getKey)
+                        .limit(1);
+            case NEW_HOST -> Stream.empty();
+        };
+        return target.scope() == NextStep.Scope.NEW_HOST
+                ? List.of(Optional.empty())
+                : hosts.map(Optional::of).toList();
+    }
+
+    private void say(String action) {
+        dialogue.add(String.format(Locale.ROOT, "%9.1f  %s", scheduler.nanos() / 1e9, action));
+    }
+
+    private void say(String command, String output, List<NextStep> steps) {
+        say(command);
+        if (!output.strip().equals(Outcome.SUCCEEDED.toString())) {
+            dialogue.add("             " + output);
+        }
+        steps.forEach(step -> dialogue.add(
+                "               " + (step.condition() == null ? "" : "[" + step.condition() + "] ") + step.text()));
+    }
+
+    private DeadEndException deadEnd(String reason) {
+        return new DeadEndException(reason + "\nDialogue:\n" + dialogue());
+    }
+}
