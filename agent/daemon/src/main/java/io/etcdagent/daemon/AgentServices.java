@@ -103,6 +103,7 @@ public final class AgentServices {
                 cluster::localNode,
                 services::diagnose,
                 this::localProblems,
+                services::describeInvalidValues,
                 time);
         AgentMetrics metrics = new AgentMetrics(
                 host.identity().agentVersion(),
@@ -217,10 +218,7 @@ public final class AgentServices {
         Stream<String> problems = Stream.of(
                         cluster.latestView().localMember().flatMap(member -> describeMismatch(member)),
                         tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
-                        listenerError.get(),
-                        core.rollouts()
-                                .formatError()
-                                .map(error -> "This agent cannot take part in the rollout: " + error + "."))
+                        listenerError.get())
                 .flatMap(Optional::stream);
         Stream<String> peerUrlProblem = findOutdatedPeerUrl().stream()
                 .flatMap(change -> Stream.of(change.describe(), NextStep.join(PeerUrlChange.NEXT_STEPS)));

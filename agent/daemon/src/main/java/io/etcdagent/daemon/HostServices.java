@@ -7,6 +7,7 @@ import io.etcdagent.daemon.checks.DiskSpaceReports;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ConnectivityMonitor;
+import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.NewConnectionProbe;
@@ -14,6 +15,7 @@ import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
+import io.etcdagent.daemon.coordination.InvalidValues;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
@@ -32,6 +34,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.Notice;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -58,6 +61,7 @@ final class HostServices implements AgentCore.Extension {
     private final PreflightMonitor preflightMonitor;
     private final Diagnostics diagnostics;
     private final DiskSpaceReports diskSpace;
+    private final InvalidValues invalidValues;
     private final Backups backups;
 
     /** Each diagnosis holds a large part of etcd's log in memory, so only one runs at a time. */
@@ -136,6 +140,13 @@ final class HostServices implements AgentCore.Extension {
                 cluster.registry()::lease,
                 config.healthInterval(),
                 time);
+        invalidValues = new InvalidValues(
+                cluster.coordinationClient(),
+                cluster.sharedState(),
+                config.keys(),
+                KeySpace.sections(config.keys(), time),
+                CoreConfig.CALL_TIMEOUT);
+        cluster.sharedState().addPollTask(invalidValues::checkChanges);
         backups = new Backups(
                 config.backups(),
                 new BackupFiles(
@@ -168,6 +179,11 @@ final class HostServices implements AgentCore.Extension {
 
     Backups backups() {
         return backups;
+    }
+
+    /** Describes the invalid values under the agents' prefix, with the commands that remove them. Does not block. */
+    List<Notice> describeInvalidValues() {
+        return invalidValues.describe(EtcdctlCommand.of(cluster.latestView(), config.member()));
     }
 
     AgentCore.DataAccess newDataAccess() {

@@ -4,6 +4,7 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.PrimitiveIterator;
 import java.util.logging.ConsoleHandler;
 import java.util.logging.Formatter;
 import java.util.logging.Handler;
@@ -16,6 +17,9 @@ import java.util.logging.Logger;
  * and the journal adds the timestamp. Otherwise it starts with the timestamp and the level.
  */
 final class JournalLogFormatter extends Formatter {
+
+    /** journald starts a new entry after 48 KiB (LineMax=), and a character takes up to three bytes. */
+    private static final int MAX_LINE_LENGTH = 15_000;
 
     private final boolean forJournal;
 
@@ -48,16 +52,31 @@ final class JournalLogFormatter extends Formatter {
             StringWriter trace = new StringWriter();
             thrown.printStackTrace(new PrintWriter(trace));
             // Indented, because an exception message can also contain line breaks.
-            trace.toString().lines().forEach(text -> appendLine(lines, prefix + "  ", text));
+            trace.toString().lines().forEach(text -> appendLine(lines, prefix + "  ", text.replace("\t", "    ")));
         }
         return lines.toString();
     }
 
-    /** Escapes line breaks, so that untrusted text cannot forge a log line. */
+    /** Escapes and truncates the text, so that untrusted input can neither forge a log line nor control a terminal. */
     private static void appendLine(StringBuilder lines, String prefix, String text) {
-        lines.append(prefix)
-                .append(text.replace("\r", "\\r").replace("\n", "\\n"))
-                .append('\n');
+        lines.append(prefix);
+        int limit = lines.length() + MAX_LINE_LENGTH;
+        PrimitiveIterator.OfInt codePoints = text.codePoints().iterator();
+        while (codePoints.hasNext() && lines.length() < limit) {
+            lines.append(escape(codePoints.nextInt()));
+        }
+        lines.append(codePoints.hasNext() ? "...\n" : "\n");
+    }
+
+    private static String escape(int codePoint) {
+        if (codePoint == '\n' || codePoint == '\r') {
+            return codePoint == '\n' ? "\\n" : "\\r";
+        }
+        return switch (Character.getType(codePoint)) {
+            case Character.CONTROL, Character.FORMAT, Character.LINE_SEPARATOR, Character.PARAGRAPH_SEPARATOR ->
+                "\\u%04x".formatted(codePoint);
+            default -> Character.toString(codePoint);
+        };
     }
 
     private static String timestampPrefix(LogRecord logRecord) {

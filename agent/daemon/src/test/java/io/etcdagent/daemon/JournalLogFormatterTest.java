@@ -3,6 +3,7 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.List;
 import java.util.logging.Level;
@@ -30,6 +31,24 @@ class JournalLogFormatterTest {
 
         assertEquals("<6>reason: x\\n<3>forged\\r\\n<0>forged too\\rand this\n", formatForJournal(event));
         assertEquals(1, formatPlain(event).lines().count());
+    }
+
+    /** journald also ends an entry at a NUL. */
+    @Test
+    void format_controlCharacters_areEscaped() {
+        LogRecord event = event(Level.INFO, "a\0<3>b\033[2J\u0085\u2028\u202e\u00e4");
+
+        assertEquals("<6>a\\u0000<3>b\\u001b[2J\\u0085\\u2028\\u202e\u00e4\n", formatForJournal(event));
+    }
+
+    /** journald starts a new entry after 48 KiB. */
+    @Test
+    void format_longMessage_fitsInOneJournalEntry() {
+        for (String character : List.of("a", "\0", "\u20ac")) {
+            String line = formatForJournal(event(Level.INFO, character.repeat(100_000)));
+
+            assertTrue(line.getBytes(StandardCharsets.UTF_8).length < 48 * 1024);
+        }
     }
 
     @Test

@@ -117,6 +117,9 @@ public final class Messages {
             String errorMessage = String.valueOf(e.getMessage());
             throw malformedJsonError(
                     position(errorMessage, json.length), POSITION.split(errorMessage, 2)[0].strip(), e);
+        } catch (NullPointerException e) {
+            // A record that copies a list in its constructor fails before the fields can be checked.
+            throw new MalformedMessageException("a required field is missing", e);
         } catch (StackOverflowError e) {
             // The parser skips unknown fields recursively.
             throw malformedJsonError(json.length, "nesting too deep", e);

@@ -91,7 +91,7 @@ public final class DataApi implements AgentApi.Data {
                 }
                 yield ProblemType.UNAVAILABLE.toException(notice.withNext(HealthApi.CHECK_HEALTH), e);
             }
-            case NO_SPACE, REFUSED -> ProblemType.CONFLICT.toException(notice, e);
+            case NO_SPACE, TOO_LARGE, REFUSED -> ProblemType.CONFLICT.toException(notice, e);
         };
     }
 }

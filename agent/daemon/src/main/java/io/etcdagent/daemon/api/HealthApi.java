@@ -73,6 +73,7 @@ public final class HealthApi implements AgentApi.Health {
     private final Supplier<Optional<LocalNode>> node;
     private final Supplier<DiagnosisReport> diagnostics;
     private final Supplier<List<String>> nodeWarnings;
+    private final Supplier<List<Notice>> invalidValues;
     private final Time time;
 
     /**
@@ -80,6 +81,7 @@ public final class HealthApi implements AgentApi.Health {
      *
      * @param staleAfter how long a cached "no disruption record" result remains valid while reads fail
      * @param nodeWarnings supplies local problems that probing the members does not reveal, each with its remedy
+     * @param invalidValues supplies the invalid values in etcd, each with the step that removes it
      */
     public HealthApi(
             HealthMonitor monitor,
@@ -95,6 +97,7 @@ public final class HealthApi implements AgentApi.Health {
             Supplier<Optional<LocalNode>> node,
             Supplier<DiagnosisReport> diagnostics,
             Supplier<List<String>> nodeWarnings,
+            Supplier<List<Notice>> invalidValues,
             Time time) {
         this.monitor = monitor;
         this.nodeMonitor = nodeMonitor;
@@ -109,6 +112,7 @@ public final class HealthApi implements AgentApi.Health {
         this.node = node;
         this.diagnostics = diagnostics;
         this.nodeWarnings = nodeWarnings;
+        this.invalidValues = invalidValues;
         this.time = time;
     }
 
@@ -119,9 +123,14 @@ public final class HealthApi implements AgentApi.Health {
                 .flatMap(Function.identity())
                 .toList();
         CachedDisruption cached = sharedState.disruption();
+        List<Notice> invalid = invalidValues.get();
         HealthReport report = monitor.report(new AdditionalReasons(
                 disruptionReason(cached, staleAfter),
-                Stream.concat(nodeWarnings.get().stream(), HealthChecks.imminentFailures(checks).stream())
+                Stream.of(
+                                nodeWarnings.get().stream(),
+                                invalid.stream().map(Notice::summary),
+                                HealthChecks.imminentFailures(checks).stream())
+                        .flatMap(Function.identity())
                         .toList()));
         DisruptionView disruption = cached.state() instanceof CachedDisruption.State.Present present
                 ? LockApi.toView(present.stored())
@@ -138,7 +147,10 @@ public final class HealthApi implements AgentApi.Health {
                                 checks.stream(),
                                 clusters.check(report.node().unit().name()).stream())
                         .toList(),
-                nextSteps(report, disruption, rollout));
+                Stream.concat(
+                                nextSteps(report, disruption, rollout).stream(),
+                                invalid.stream().flatMap(notice -> notice.next().stream()))
+                        .toList());
     }
 
     private static List<NextStep> nextSteps(

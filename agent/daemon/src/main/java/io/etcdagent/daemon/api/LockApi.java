@@ -172,9 +172,8 @@ public final class LockApi implements AgentApi.Locks {
 
     /** Translates a failure to read the coordination state. */
     static ApiException quorumUnavailable(CoordinationException failure) {
-        Notice notice = Notice.of(failure.getMessage() + ".")
-                .withDetail("This request requires a quorum.")
-                .withNext(HealthApi.CHECK_HEALTH);
-        return ProblemType.UNAVAILABLE.toException(notice, failure);
+        Notice cause = Notice.of(failure.getMessage() + ".");
+        Notice notice = failure.isCausedByInvalidData() ? cause : cause.withDetail("This request requires a quorum.");
+        return ProblemType.UNAVAILABLE.toException(notice.withNext(HealthApi.CHECK_HEALTH), failure);
     }
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.coordination.FieldRules;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.ProblemType;
@@ -33,17 +34,13 @@ import org.jspecify.annotations.Nullable;
  */
 final class RequestParser {
 
-    private static final Pattern HOOK_NAME = Pattern.compile("[a-z0-9][a-z0-9._-]*");
     private static final Pattern IDEMPOTENCY_KEY = Pattern.compile("[\\x21-\\x7e]{1,128}");
     private static final Pattern ENDPOINT = Pattern.compile("https?://[\\w.:\\[\\]-]{1,260}");
-    private static final Pattern VERSION = Pattern.compile("v?[0-9]{1,6}([.][0-9]{1,6}){0,2}");
 
     /** Stands for the reason in the help and the manual pages. */
     private static final String REASON_PLACEHOLDER = "TEXT";
 
-    private static final int MAX_FAILURE_BUDGET = 100;
-    private static final int MAX_REASON_LENGTH = 500;
-    private static final double MAX_SETTLE_SECONDS = 3600;
+    private static final double MAX_SETTLE_SECONDS = (double) FieldRules.MAX_SETTLE_TIME.toSeconds();
 
     private RequestParser() {}
 
@@ -96,11 +93,11 @@ final class RequestParser {
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
                 "\"hook\" is only valid for restarts.");
         require(
-                rollout.failureBudget() >= 0 && rollout.failureBudget() <= MAX_FAILURE_BUDGET,
-                "\"failureBudget\" must be between 0 and " + MAX_FAILURE_BUDGET + '.');
-        String version = rollout.ifVersionOlderThan();
+                FieldRules.isFailureBudget(rollout.failureBudget()),
+                "\"failureBudget\" must be between 0 and " + FieldRules.MAX_FAILURE_BUDGET + '.');
+
         require(
-                version == null || VERSION.matcher(version).matches(),
+                FieldRules.isVersion(rollout.ifVersionOlderThan()),
                 "\"ifVersionOlderThan\" must be an etcd version, such as 3.5.0.");
         List<String> members = rollout.members();
         require(members == null || !members.isEmpty(), "\"members\" must not be empty. Omit it to select all voters.");
@@ -166,15 +163,13 @@ final class RequestParser {
                 !normalizeReason(reason).equals(REASON_PLACEHOLDER),
                 "Replace the placeholder " + REASON_PLACEHOLDER + " with the reason for the audit log.");
         require(
-                reason == null
-                        || (reason.length() <= MAX_REASON_LENGTH
-                                && reason.codePoints().noneMatch(Character::isISOControl)),
-                "\"reason\" must be one line of at most " + MAX_REASON_LENGTH + " characters.");
+                FieldRules.isReason(reason),
+                "\"reason\" must be one line of at most " + FieldRules.MAX_REASON_LENGTH + " characters.");
     }
 
     private static void checkHook(@Nullable String hook) throws ApiException {
         require(
-                hook == null || HOOK_NAME.matcher(hook).matches(),
+                FieldRules.isHookName(hook),
                 "\"hook\" must name a file in /etc/etcd-agent/hooks.d. Names consist of lowercase letters, digits,"
                         + " dots, underscores and hyphens, and start with a letter or a digit.");
     }

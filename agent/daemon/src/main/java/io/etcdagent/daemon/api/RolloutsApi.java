@@ -81,7 +81,10 @@ public final class RolloutsApi implements AgentApi.Rollouts {
     private static ApiException toApiException(CoordinationException failure) {
         return failure instanceof CoordinationException.UnsupportedFormatException
                 ? ProblemType.CONFLICT.toException(
-                        Notice.of("Cannot read the rollout.").withDetail(failure.getMessage()), failure)
+                        Notice.of("Cannot read the rollout.")
+                                .withDetail(failure.getMessage())
+                                .withNext(HealthApi.CHECK_HEALTH),
+                        failure)
                 : LockApi.quorumUnavailable(failure);
     }
 

@@ -1,14 +1,17 @@
 package io.etcdagent.daemon.backup;
 
+import static io.etcdagent.daemon.coordination.FieldRules.require;
+
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.backup.BackupFiles.Backup;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.AgentRegistry;
-import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.FieldRules;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.SharedState;
+import io.etcdagent.daemon.coordination.ValueFormat;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.data.DataReader.MemberFinder;
 import io.etcdagent.daemon.data.SnapshotException;
@@ -88,6 +91,19 @@ public final class Backups implements AutoCloseable {
     @Json
     public record BackupClaim(String memberId, String since) {}
 
+    public static final ValueFormat<LatestBackupRecord> LATEST_FORMAT =
+            ValueFormat.lenient(LatestBackupRecord.class, (latest, name) -> {
+                require("memberId", FieldRules.isHexId(latest.memberId()));
+                require("memberName", FieldRules.isLine(latest.memberName()));
+                require("host", FieldRules.isLine(latest.host()));
+                require("file", FieldRules.isLine(latest.file()));
+                require("startedAt", isTimestamp(latest.startedAt()));
+                require("durationMillis", latest.durationMillis() >= 0);
+            });
+
+    public static final ValueFormat<BackupClaim> CLAIM_FORMAT = ValueFormat.lenient(
+            BackupClaim.class, (claim, name) -> require("memberId", FieldRules.isHexId(claim.memberId())));
+
     private static final Logger log = LoggerFactory.getLogger(Backups.class);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
@@ -104,6 +120,15 @@ public final class Backups implements AutoCloseable {
      * on a hung disk.
      */
     private static final Duration MAX_CLAIM_AGE = Duration.ofHours(3);
+
+    /** Limits an age that is derived from a value in etcd, so that it fits the monotonic clock. */
+    private static final Duration MAX_AGE = Duration.ofDays(10 * 365);
+
+    /** The number of followers that take turns. See {@link #rank}. */
+    private static final int ALTERNATING_MEMBERS = 2;
+
+    /** The number of intervals after which a follower that has missed its turns stops trusting the keys in etcd. */
+    private static final int MAX_MISSED_INTERVALS = 4;
 
     /**
      * The latest backup as last read from etcd.
@@ -139,6 +164,9 @@ public final class Backups implements AutoCloseable {
     /** Set while the latest backup on this node has a lower revision than an older one. */
     private volatile @Nullable String revisionWarning;
 
+    /** Set after a backup that was created because this node had missed its turns, until its next regular backup. */
+    private volatile @Nullable String scheduleWarning;
+
     /** The latest on-demand backup or verification. While it is running, only the loop thread modifies this field. */
     private volatile @Nullable BackupTask task;
 
@@ -150,6 +178,10 @@ public final class Backups implements AutoCloseable {
     /** The time at which a backup became due and unclaimed. The rank delay counts from here. */
     private OptionalLong unclaimedSinceNanos = OptionalLong.empty();
 
+    /** For how long this node has been one of the alternating members since its last backup. */
+    private Duration timeWithoutTurn = Duration.ZERO;
+
+    private long lastPollNanos;
     private long claimRevision;
     private Deadline claimExpiry;
 
@@ -178,6 +210,7 @@ public final class Backups implements AutoCloseable {
         this.keys = keys;
         this.time = time;
         this.cachedBackup = new CachedBackup(Optional.empty(), -1, time.nanos());
+        this.lastPollNanos = time.nanos();
         this.nextAttempt = time.after(Duration.ZERO);
         this.claimExpiry = time.after(MAX_CLAIM_AGE);
         this.loop = new Loop("backup", this::poll, time);
@@ -217,13 +250,14 @@ public final class Backups implements AutoCloseable {
             log.warn("Backups are blocked on this node: {}", currentBlocker);
         }
         blocker = currentBlocker;
+        if (hasMissedTurns(interval) && nextAttempt.isExpired()) {
+            backUpOutOfTurn(interval);
+            return POLL_INTERVAL;
+        }
         Optional<KeyValue> claim;
         try {
             updateCache(cache.get(keys.latestBackup(), CALL_TIMEOUT));
             claim = cache.get(keys.backupClaim(), CALL_TIMEOUT);
-        } catch (CoordinationException e) {
-            lastError = e.getMessage();
-            return POLL_INTERVAL;
         } catch (EtcdException e) {
             // Without a quorum the backup cannot be claimed.
             return POLL_INTERVAL;
@@ -258,6 +292,33 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
+     * Returns whether this node should have created a backup long ago. This depends on no value in etcd, so forged keys
+     * cannot stop the backups.
+     */
+    private boolean hasMissedTurns(Duration interval) {
+        long nowNanos = time.nanos();
+        long elapsedNanos = nowNanos - lastPollNanos;
+        lastPollNanos = nowNanos;
+        int rank = rank(cluster.get(), Optional.empty()).orElse(ALTERNATING_MEMBERS);
+        if (rank >= ALTERNATING_MEMBERS || blocker != null) {
+            scheduleWarning = null;
+            return false;
+        }
+        timeWithoutTurn = timeWithoutTurn.plusNanos(elapsedNanos);
+        // Adding the rank keeps the followers from creating their backups at the same time.
+        return timeWithoutTurn.compareTo(interval.multipliedBy((long) MAX_MISSED_INTERVALS + rank)) > 0;
+    }
+
+    private void backUpOutOfTurn(Duration interval) {
+        String warning = "This node was skipped for " + MAX_MISSED_INTERVALS + " intervals and now creates backups out"
+                + " of turn. Unless on-demand backups have taken their place, the keys under " + keys.backups()
+                + " are forged.";
+        log.warn("{}", warning);
+        tryBackUp(interval);
+        scheduleWarning = warning;
+    }
+
+    /**
      * Returns the position of the local member among the backup candidates, or empty if it may lack data. Followers
      * precede the leader, which has the highest load. The member that created the last backup follows the others, so
      * that backups are spread across disks.
@@ -282,7 +343,8 @@ public final class Backups implements AutoCloseable {
         return rank < 0 ? OptionalInt.empty() : OptionalInt.of(rank);
     }
 
-    private void updateCache(Optional<KeyValue> stored) throws CoordinationException {
+    /** Treats an invalid record as absent, so that a backup is due and replaces it. */
+    private void updateCache(Optional<KeyValue> stored) {
         long revision = stored.map(KeyValue::modRevision).orElse(0L);
         if (revision == cachedBackup.modRevision()) {
             return;
@@ -290,15 +352,19 @@ public final class Backups implements AutoCloseable {
         // A lower revision means that the cluster was restored from a backup.
         boolean firstRead =
                 cachedBackup.modRevision() < 0 || (stored.isPresent() && revision < cachedBackup.modRevision());
-        if (stored.isEmpty()) {
-            cachedBackup =
-                    new CachedBackup(Optional.empty(), revision, firstRead ? cachedBackup.startNanos() : time.nanos());
+        Optional<LatestBackupRecord> latest = stored.flatMap(LATEST_FORMAT::tryRead);
+        if (latest.isEmpty()) {
+            boolean keepAge = firstRead || stored.isPresent();
+            cachedBackup = new CachedBackup(latest, revision, keepAge ? cachedBackup.startNanos() : time.nanos());
             return;
         }
-        LatestBackupRecord latest =
-                VersionedJson.read(stored.get().value(), LatestBackupRecord.class, keys.latestBackup());
-        Duration age = firstRead ? ageByWallClock(latest) : Duration.ofMillis(latest.durationMillis());
-        cachedBackup = new CachedBackup(Optional.of(latest), revision, time.nanos() - age.toNanos());
+        Duration age = firstRead
+                ? ageByWallClock(latest.get())
+                : Duration.ofMillis(latest.get().durationMillis());
+        cachedBackup = new CachedBackup(
+                latest,
+                revision,
+                time.nanos() - Collections.min(List.of(age, MAX_AGE)).toNanos());
         lastError = null;
     }
 
@@ -307,11 +373,16 @@ public final class Backups implements AutoCloseable {
      * backup.
      */
     private Duration ageByWallClock(LatestBackupRecord latest) {
+        Duration age = Duration.between(Instant.parse(latest.startedAt()), time.now());
+        return age.isNegative() ? Duration.ZERO : age;
+    }
+
+    private static boolean isTimestamp(String text) {
         try {
-            Duration age = Duration.between(Instant.parse(latest.startedAt()), time.now());
-            return age.isNegative() ? Duration.ZERO : age;
+            Instant.parse(text);
+            return true;
         } catch (DateTimeException e) {
-            return Duration.ZERO;
+            return false;
         }
     }
 
@@ -319,37 +390,36 @@ public final class Backups implements AutoCloseable {
         return Duration.ofNanos(time.nanos() - cachedBackup.startNanos());
     }
 
-    /** Returns whether the claim has expired or was left over from a previous attempt by this node. */
+    /** Returns whether the claim is invalid, has expired or was left over from a previous attempt by this node. */
     private boolean isStale(KeyValue claim) {
         if (claim.createRevision() != claimRevision) {
             claimRevision = claim.createRevision();
             claimExpiry = time.after(MAX_CLAIM_AGE);
         }
-        try {
-            String holder = VersionedJson.read(claim.value(), BackupClaim.class, claim.key())
-                    .memberId();
-            return claimExpiry.isExpired()
-                    || node.get()
-                            .map(localNode -> localNode.member().hex().equals(holder))
-                            .orElse(false);
-        } catch (CoordinationException e) {
-            return claimExpiry.isExpired();
-        }
+        Optional<String> holder = CLAIM_FORMAT.tryRead(claim).map(BackupClaim::memberId);
+        return holder.isEmpty()
+                || claimExpiry.isExpired()
+                || holder.equals(node.get().map(localNode -> localNode.member().hex()));
     }
 
     private void claimAndBackUp(Duration interval) {
-        Optional<KeyValue> claim = Optional.empty();
-        try {
-            claim = tryClaim();
-            if (claim.isPresent()) {
-                backUp();
+        Optional<KeyValue> claim = tryClaim();
+        if (claim.isPresent()) {
+            try {
+                tryBackUp(interval);
+            } finally {
+                release(claim.get());
             }
+        }
+    }
+
+    private void tryBackUp(Duration interval) {
+        try {
+            backUp();
         } catch (SnapshotException e) {
             log.warn("Scheduled backup failed: {}", e.getMessage());
             lastError = "The last backup failed: " + e.getMessage();
             nextAttempt = time.after(Collections.min(List.of(interval, RETRY_DELAY)));
-        } finally {
-            claim.ifPresent(this::release);
         }
     }
 
@@ -421,6 +491,9 @@ public final class Backups implements AutoCloseable {
         log.info(
                 "Created backup {} ({}) in {} s", backup.file(), FileSize.format(backup.bytes()), duration.toSeconds());
         lastError = null;
+        scheduleWarning = null;
+        timeWithoutTurn = Duration.ZERO;
+        lastPollNanos = time.nanos();
         revisionWarning =
                 describeRevisionDrop(backup, files.findHigherRevisions(backup)).orElse(null);
         if (revisionWarning != null) {
@@ -602,7 +675,7 @@ public final class Backups implements AutoCloseable {
                 ? "The disk of " + files.directory() + " is not responding."
                 : null;
         List<String> errors = Stream.of(
-                        diskError, blocker, lastError, hooks.lastError().orElse(null), revisionWarning)
+                        diskError, blocker, lastError, hooks.lastError().orElse(null), revisionWarning, scheduleWarning)
                 .filter(Objects::nonNull)
                 .toList();
         return errors.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", errors));

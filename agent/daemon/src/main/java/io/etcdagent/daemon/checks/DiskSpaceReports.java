@@ -1,9 +1,11 @@
 package io.etcdagent.daemon.checks;
 
+import static io.etcdagent.daemon.coordination.FieldRules.require;
+
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.coordination.ValueFormat;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
@@ -33,6 +35,9 @@ import org.slf4j.LoggerFactory;
  * trusted.
  */
 public final class DiskSpaceReports implements AutoCloseable {
+
+    public static final ValueFormat<Report> FORMAT =
+            ValueFormat.lenient(Report.class, (report, name) -> require("freeBytes", report.freeBytes() >= 0));
 
     private static final Logger log = LoggerFactory.getLogger(DiskSpaceReports.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
@@ -106,18 +111,9 @@ public final class DiskSpaceReports implements AutoCloseable {
     }
 
     private static OptionalLong parse(Optional<KeyValue> entry) {
-        try {
-            return entry.isEmpty()
-                    ? OptionalLong.empty()
-                    : OptionalLong.of(VersionedJson.read(
-                                    entry.get().value(),
-                                    Report.class,
-                                    entry.get().key())
-                            .freeBytes());
-        } catch (CoordinationException e) {
-            log.debug("{}", e.getMessage());
-            return OptionalLong.empty();
-        }
+        return entry.flatMap(FORMAT::tryRead).stream()
+                .mapToLong(Report::freeBytes)
+                .findFirst();
     }
 
     /**

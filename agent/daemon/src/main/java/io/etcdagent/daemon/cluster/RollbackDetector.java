@@ -1,10 +1,14 @@
 package io.etcdagent.daemon.cluster;
 
+import static io.etcdagent.daemon.coordination.FieldRules.require;
+
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
-import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.CoordinationException.UnsupportedFormatException;
+import io.etcdagent.daemon.coordination.FieldRules;
+import io.etcdagent.daemon.coordination.ValueFormat;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
@@ -29,17 +33,21 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -61,6 +69,10 @@ import org.slf4j.LoggerFactory;
  * <p><b>The cluster has lost acknowledged writes</b> if, after a linearizable read, a member is behind the highest mark
  * that this agent has observed on any member. All agents then report the loss and refuse to stop members until an
  * operator accepts it ({@link Acceptance}).
+ *
+ * <p><b>Claims.</b> Any client of etcd may have written a record. A finding that is read from a record, or derived from
+ * the mark in one, is therefore only a claim, and ends when its key no longer supports it. An agent's own findings are
+ * kept on its disk, and are published again if their key is deleted.
  *
  * <p><b>Limitations.</b> The following are not detected: the loss of only the last {@value #MIN_PUBLISH_DELTA} entries,
  * or of writes from the last three intervals (the last minute if the agent's file was lost too); a rollback when etcd's
@@ -90,6 +102,17 @@ public final class RollbackDetector implements AutoCloseable {
      * of lines that etcd writes before the agent reads the log.
      */
     private static final int MAX_LOG_LINES = 2000;
+
+    /**
+     * How far the generation of an acceptance may be ahead of the local clock. Without a limit, a forged acceptance
+     * could leave no higher generation for later ones.
+     */
+    private static final Duration MAX_GENERATION_LEAD = Duration.ofDays(10 * 365);
+
+    private static final String ACCEPTANCE_NAME = "accepted";
+
+    private static final ValueFormat<PersistedState> RECORD_FORMAT =
+            ValueFormat.lenient(PersistedState.class, PersistedState::validate);
 
     /**
      * A log position known to be durable. Neither the term nor the index can decrease, because committed entries are
@@ -150,14 +173,40 @@ public final class RollbackDetector implements AutoCloseable {
      * @param expected the position that was durable
      * @param actual the position that was found
      * @param detectedOn the host whose agent detected the loss
+     * @param claimedIn the key that a claim depends on, or null for a finding of this agent. Always null in etcd
      */
     @Json
-    public record Loss(String memberId, String memberName, Mark expected, Mark actual, String detectedOn) {
+    public record Loss(
+            String memberId,
+            String memberName,
+            Mark expected,
+            Mark actual,
+            String detectedOn,
+            @Nullable String claimedIn) {
+
+        private Loss withClaimedIn(@Nullable String key) {
+            return new Loss(memberId, memberName, expected, actual, detectedOn, key);
+        }
+
+        private boolean isClaim() {
+            return claimedIn != null;
+        }
+
+        private boolean isValid() {
+            return FieldRules.isHexId(memberId)
+                    && Stream.of(memberName, detectedOn, expected.observedAt(), actual.observedAt())
+                            .allMatch(FieldRules::isLine)
+                    && actual.isMissingEntriesOf(expected);
+        }
+
+        private String describeSource() {
+            return isClaim() ? ", according to the key " + claimedIn : "";
+        }
 
         private String describeMemberLoss() {
             return memberName + " (" + memberId + ") was rolled back: its WAL ended at " + actual.describe()
                     + " when etcd started (" + actual.observedAt() + "), but had reached " + expected.describe() + " ("
-                    + expected.observedAt() + ")";
+                    + expected.observedAt() + ")" + describeSource();
         }
 
         private String describeClusterLoss() {
@@ -165,7 +214,8 @@ public final class RollbackDetector implements AutoCloseable {
                     + expected.observedAt()
                     + "), but a quorum read on " + detectedOn + " returned " + actual.describe() + " ("
                     + actual.observedAt()
-                    + "). Restarts are blocked. The writes may still exist in backups or on stopped members.";
+                    + ")" + describeSource()
+                    + ". Restarts are blocked. The writes may still exist in backups or on stopped members.";
         }
     }
 
@@ -218,6 +268,15 @@ public final class RollbackDetector implements AutoCloseable {
 
         private static final PersistedState EMPTY =
                 new PersistedState("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
+
+        private void validate(String name) throws FieldRules.InvalidFieldException {
+            require("clusterId", FieldRules.isHexId(clusterId));
+            require("memberId", FieldRules.isHexId(name) && name.equals(memberId));
+            require("invocationId", FieldRules.isLine(invocationId));
+            require("localMark", FieldRules.isLine(localMark.observedAt()));
+            require("rollbacks", rollbacks.stream().allMatch(Loss::isValid));
+            require("lostWrites", lostWrites == null || lostWrites.isValid());
+        }
     }
 
     /**
@@ -360,7 +419,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     /** Returns the etcd key of the latest {@link Acceptance}. */
     public String acceptanceKey() {
-        return keyPrefix + "accepted";
+        return keyPrefix + ACCEPTANCE_NAME;
     }
 
     /** Returns the generation of the latest applied acceptance, or 0 if there is none. Thread-safe. */
@@ -384,7 +443,10 @@ public final class RollbackDetector implements AutoCloseable {
         if (!newAcceptance.clusterId().equals(clusterId) || newAcceptance.generation() <= acceptedGeneration()) {
             return;
         }
-        log.warn("{} accepted the cluster's current data: {}", newAcceptance.acceptedBy(), newAcceptance.reason());
+        log.warn(
+                "The cluster's current data was accepted (claimed requester: {}): {}",
+                newAcceptance.acceptedBy(),
+                newAcceptance.reason());
         acceptance = newAcceptance;
         acceptedAtNanos = time.nanos();
         rollbacks.keySet().removeIf(this::isAccepted);
@@ -419,7 +481,7 @@ public final class RollbackDetector implements AutoCloseable {
             Acceptance storedAcceptance = connections
                     .get(successor.endpoint())
                     .get(acceptanceKey(), CALL_TIMEOUT)
-                    .flatMap(RollbackDetector::parseAcceptance)
+                    .flatMap(this::parseAcceptance)
                     .orElse(null);
             boolean isSuccessor = storedAcceptance != null
                     && storedAcceptance.clusterId().equals(successorId)
@@ -431,13 +493,29 @@ public final class RollbackDetector implements AutoCloseable {
         }
     }
 
-    /** Parses an acceptance, returning empty if its format is unsupported. */
-    public static Optional<Acceptance> parseAcceptance(KeyValue entry) {
-        try {
-            return Optional.of(VersionedJson.readStrict(entry.value(), Acceptance.class, entry.key()));
-        } catch (CoordinationException e) {
-            log.debug("{}", e.getMessage());
-            return Optional.empty();
+    /** Parses an acceptance, returning empty if it is invalid. */
+    public Optional<Acceptance> parseAcceptance(KeyValue entry) {
+        return acceptanceFormat(time.now()).tryRead(entry);
+    }
+
+    private static ValueFormat<Acceptance> acceptanceFormat(Instant now) {
+        long maxGeneration = now.plus(MAX_GENERATION_LEAD).toEpochMilli();
+        return ValueFormat.strict(Acceptance.class, (value, name) -> {
+            require("generation", value.generation() > 0 && value.generation() <= maxGeneration);
+            require("clusterId", FieldRules.isHexId(value.clusterId()));
+            require("previousClusterId", FieldRules.isHexId(value.previousClusterId()));
+            require("members", value.members().stream().allMatch(FieldRules::isHexId));
+            require("acceptedBy", FieldRules.isLine(value.acceptedBy()));
+            require("reason", FieldRules.isReason(value.reason()));
+        });
+    }
+
+    /** Throws if a key under the prefix of the high-water records is invalid. */
+    public static void validate(String keyPrefix, KeyValue entry, Instant now) throws UnsupportedFormatException {
+        if (entry.key().equals(keyPrefix + ACCEPTANCE_NAME)) {
+            acceptanceFormat(now).read(entry);
+        } else {
+            RECORD_FORMAT.read(entry);
         }
     }
 
@@ -451,7 +529,10 @@ public final class RollbackDetector implements AutoCloseable {
         boolean behind = Long.compareUnsigned(
                         view.maxCommitIndex(), current.clusterMark().index())
                 < 0;
-        if (list == null || current.lostWrites() != null || view.servingVoters().isEmpty() || !behind) {
+        if (list == null
+                || isLocalFinding(current.lostWrites())
+                || view.servingVoters().isEmpty()
+                || !behind) {
             return view;
         }
         mutex.run(() -> {
@@ -492,7 +573,7 @@ public final class RollbackDetector implements AutoCloseable {
             if (clusterId.equals(viewClusterId)
                     && raftStart.memberId().equals(localId)
                     && !currentInvocation.equals(invocationId)) {
-                checkForRollback(raftStart, localMark);
+                checkForRollback(raftStart);
                 save();
             }
         });
@@ -617,7 +698,7 @@ public final class RollbackDetector implements AutoCloseable {
             localMark = Mark.NONE;
         }
         if (!currentInvocation.equals(invocationId)) {
-            checkForRollback(localMark);
+            raftStart().ifPresent(this::checkForRollback);
             invocationId = currentInvocation;
         }
         if (previousObservation != null && isFromInvocation(currentInvocation, previousObservation)) {
@@ -677,24 +758,38 @@ public final class RollbackDetector implements AutoCloseable {
                 .map(Member::id);
     }
 
-    /** Records a rollback if the current invocation started with a log that ends before the given mark. */
-    private void checkForRollback(Mark previousMark) {
-        if (startup != null) {
-            startup.raftStart().ifPresent(raftStart -> checkForRollback(raftStart, previousMark));
+    private Optional<RaftStart> raftStart() {
+        return Optional.ofNullable(startup).flatMap(Startup::raftStart);
+    }
+
+    /** Records a rollback if an invocation started with a log that ends before the local mark. */
+    private void checkForRollback(RaftStart raftStart) {
+        if (!isLocalFinding(rollbacks.get(raftStart.memberId()))) {
+            findRollback(raftStart, localMark).ifPresent(loss -> {
+                logRollback(loss);
+                rollbacks.put(raftStart.memberId(), loss);
+            });
         }
     }
 
-    private void checkForRollback(RaftStart raftStart, Mark previousMark) {
+    private Optional<Loss> findRollback(RaftStart raftStart, Mark previousMark) {
         MemberId id = raftStart.memberId();
         Mark atStartup = raftStart.toMark(formatTime(time.now()));
-        if (atStartup.isMissingEntriesOf(previousMark) && !rollbacks.containsKey(id)) {
-            Loss loss = new Loss(id.hex(), memberName(id), previousMark, atStartup, host);
-            log.error(
-                    "{}. {}",
-                    loss.describeMemberLoss(),
-                    NextStep.diagnose().on(loss.memberName()).text());
-            rollbacks.put(id, loss);
-        }
+        return atStartup.isMissingEntriesOf(previousMark)
+                ? Optional.of(new Loss(id.hex(), memberName(id), previousMark, atStartup, host, null))
+                : Optional.empty();
+    }
+
+    private static void logRollback(Loss loss) {
+        log.error(
+                "{}. {}",
+                loss.describeMemberLoss(),
+                NextStep.diagnose().on(loss.memberName()).text());
+    }
+
+    /** Returns whether this agent has its own evidence of a loss. A claim must not keep it from looking for some. */
+    private static boolean isLocalFinding(@Nullable Loss loss) {
+        return loss != null && !loss.isClaim();
     }
 
     private String memberName(MemberId id) {
@@ -723,7 +818,7 @@ public final class RollbackDetector implements AutoCloseable {
                 .map(member -> durableMark(member.id(), observation))
                 .flatMap(Optional::stream)
                 .reduce(Mark.NONE, Mark::merge);
-        if (!highest.equals(Mark.NONE) && highest.isBehind(clusterMark) && lostWrites == null) {
+        if (!highest.equals(Mark.NONE) && highest.isBehind(clusterMark) && !isLocalFinding(lostWrites)) {
             list.members().stream()
                     .filter(member -> durableMark(member.id(), observation).isPresent())
                     .map(member -> readPosition(member, observation.cluster()))
@@ -751,8 +846,8 @@ public final class RollbackDetector implements AutoCloseable {
             return Optional.of(connection.status(CALL_TIMEOUT))
                     .filter(status -> status.memberId().equals(member.id())
                             && status.clusterId().hex().equals(clusterId))
-                    .map(status ->
-                            new Loss(member.id().hex(), member.name(), clusterMark, Mark.of(status, time.now()), host));
+                    .map(status -> new Loss(
+                            member.id().hex(), member.name(), clusterMark, Mark.of(status, time.now()), host, null));
         } catch (EtcdException e) {
             log.debug("Cannot read the position of {}, will retry: {}", member.label(), e.getMessage());
             return Optional.empty();
@@ -760,59 +855,79 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Merges the other agents' records and publishes the local one.
+     * Replaces the claims with those in the agents' records, and publishes the local record.
      *
-     * @return the last error, if any
+     * @return the error, if any
      */
     private Optional<String> syncWithEtcd(HealthObservation observation, MemberList list, EtcdFailover etcd) {
-        String error = null;
-        KeyValue localEntry = null;
-        PersistedState localRecord = PersistedState.EMPTY;
-        boolean canPublish = localId != null;
-        Map<MemberId, Mark> publishedMarks = new HashMap<>();
         try {
-            List<KeyValue> entries = etcd.list(keyPrefix, REQUEST_TIMEOUT);
+            List<KeyValue> entries = readEntries(list, etcd);
             // Apply the acceptance first, because it decides which records are still valid.
+            findEntry(entries, acceptanceKey()).flatMap(this::parseAcceptance).ifPresent(this::apply);
+            Map<MemberId, PersistedState> records = new TreeMap<>();
+            List<KeyValue> obsoleteEntries = new ArrayList<>();
             for (KeyValue entry : entries) {
-                if (entry.key().equals(acceptanceKey())) {
-                    parseAcceptance(entry).ifPresent(this::apply);
-                }
-            }
-            for (KeyValue entry : entries) {
-                if (entry.key().equals(acceptanceKey())) {
+                String name = entry.key().substring(keyPrefix.length());
+                PersistedState record =
+                        FieldRules.isHexId(name) ? RECORD_FORMAT.tryRead(entry).orElse(null) : null;
+                if (record == null) {
                     continue;
                 }
-                String idHex = entry.key().substring(keyPrefix.length());
-                boolean isLocal = localId != null && localId.hex().equals(idHex);
-                if (isLocal) {
-                    localEntry = entry;
-                }
-                try {
-                    MemberId id = MemberId.parse(idHex);
-                    PersistedState record = VersionedJson.read(entry.value(), PersistedState.class, "the value");
-                    if (list.find(id).isEmpty()) {
-                        deleteRecord(entry, observation, etcd);
-                    } else if (record.clusterId().equals(clusterId)
-                            && !(isAccepted(id) && predatesAcceptance(record))) {
-                        publishedMarks.put(id, record.localMark());
-                        mergeRecord(id, record);
-                        if (isLocal) {
-                            localRecord = record;
-                        }
-                    }
-                } catch (CoordinationException | IllegalArgumentException e) {
-                    error = "Ignoring " + entry.key() + ": " + e.getMessage();
-                    canPublish &= !isLocal;
+                MemberId id = MemberId.parse(name);
+                boolean current =
+                        record.clusterId().equals(clusterId) && !(isAccepted(id) && predatesAcceptance(record));
+                // The record of a removed member may be the only evidence of lost writes.
+                if (list.find(id).isEmpty()
+                        && !(current && unacceptedLostWrites(record).isPresent())) {
+                    obsoleteEntries.add(entry);
+                } else if (current) {
+                    records.put(id, record);
                 }
             }
-            if (canPublish) {
-                publish(localRecord, localEntry, etcd);
+            replaceClaims(records, list);
+            if (localId != null) {
+                Optional<KeyValue> localEntry = findEntry(entries, key(localId));
+                // An invalid record is not overwritten, because a newer agent may have written it.
+                if (localEntry.isEmpty()
+                        || RECORD_FORMAT.tryRead(localEntry.get()).isPresent()) {
+                    publish(localId, records.getOrDefault(localId, PersistedState.EMPTY), localEntry, etcd);
+                }
             }
+            for (KeyValue entry : obsoleteEntries) {
+                deleteRecord(entry, observation, etcd);
+            }
+            return Optional.empty();
         } catch (EtcdException e) {
-            error = "Cannot synchronize the high-water marks under " + keyPrefix + ": " + e.getMessage();
+            marks = withLocalMark(Map.of());
+            return Optional.of("Cannot synchronize the high-water marks under " + keyPrefix + ": " + e.getMessage());
         }
-        marks = withLocalMark(publishedMarks);
-        return Optional.ofNullable(error);
+    }
+
+    /** Reads the prefix or, if it has been flooded, only the keys that are known to matter. */
+    private List<KeyValue> readEntries(MemberList list, EtcdFailover etcd) throws EtcdException {
+        try {
+            return etcd.list(keyPrefix, REQUEST_TIMEOUT);
+        } catch (EtcdException e) {
+            if (e.kind() != EtcdException.Kind.TOO_LARGE) {
+                throw e;
+            }
+        }
+        Set<String> keys = new TreeSet<>(List.of(acceptanceKey()));
+        list.members().forEach(member -> keys.add(key(member.id())));
+        Optional.ofNullable(lostWrites).map(Loss::claimedIn).ifPresent(keys::add);
+        List<KeyValue> entries = new ArrayList<>();
+        for (String key : keys) {
+            etcd.get(key, REQUEST_TIMEOUT).ifPresent(entries::add);
+        }
+        return entries;
+    }
+
+    private static Optional<KeyValue> findEntry(List<KeyValue> entries, String key) {
+        return entries.stream().filter(entry -> entry.key().equals(key)).findFirst();
+    }
+
+    private String key(MemberId id) {
+        return keyPrefix + id.hex();
     }
 
     /**
@@ -830,23 +945,48 @@ public final class RollbackDetector implements AutoCloseable {
         }
     }
 
-    /**
-     * Merges a published record. A rollback is taken only from the member's own agent, because the other agents' copies
-     * may be outdated.
-     */
-    private void mergeRecord(MemberId id, PersistedState record) {
-        record.rollbacks().stream()
-                .filter(loss -> loss.memberId().equals(id.hex()))
-                .forEach(loss -> rollbacks.putIfAbsent(id, loss));
-        if (lostWrites == null && !predatesAcceptance(record)) {
-            lostWrites = record.lostWrites();
+    private void replaceClaims(Map<MemberId, PersistedState> records, MemberList list) {
+        Map<MemberId, Loss> previous = new TreeMap<>(rollbacks);
+        rollbacks.values().removeIf(Loss::isClaim);
+        if (!isLocalFinding(lostWrites)) {
+            lostWrites = null;
         }
-        if (id.equals(localId) && isStartupChecked()) {
-            if (!Objects.equals(invocationId, record.invocationId())) {
-                checkForRollback(record.localMark());
+        Map<MemberId, Mark> publishedMarks = new HashMap<>();
+        records.forEach((id, record) -> {
+            if (lostWrites == null) {
+                lostWrites = unacceptedLostWrites(record)
+                        .map(loss -> loss.withClaimedIn(key(id)))
+                        .orElse(null);
             }
-            localMark = localMark.merge(record.localMark());
+            if (list.find(id).isPresent()) {
+                publishedMarks.put(id, record.localMark());
+                // A derived claim must survive a restart of etcd, even if it could not be published before.
+                Optional.ofNullable(previous.get(id))
+                        .filter(loss -> id.equals(localId) && loss.expected().equals(record.localMark()))
+                        .or(() -> claimedRollback(id, record))
+                        .ifPresent(loss -> rollbacks.putIfAbsent(id, loss.withClaimedIn(key(id))));
+            }
+        });
+        marks = withLocalMark(publishedMarks);
+        if (localId != null && !previous.containsKey(localId)) {
+            Optional.ofNullable(rollbacks.get(localId)).ifPresent(RollbackDetector::logRollback);
         }
+    }
+
+    /** Returns the rollback that a member's record states or, for the local member, that its mark implies. */
+    private Optional<Loss> claimedRollback(MemberId id, PersistedState record) {
+        boolean isEarlierInvocation =
+                id.equals(localId) && isStartupChecked() && !Objects.equals(invocationId, record.invocationId());
+        return record.rollbacks().stream()
+                .filter(loss -> loss.memberId().equals(id.hex()))
+                .findFirst()
+                .or(() -> raftStart()
+                        .filter(start -> isEarlierInvocation)
+                        .flatMap(start -> findRollback(start, record.localMark())));
+    }
+
+    private Optional<Loss> unacceptedLostWrites(PersistedState record) {
+        return predatesAcceptance(record) ? Optional.empty() : Optional.ofNullable(record.lostWrites());
     }
 
     private boolean predatesAcceptance(PersistedState record) {
@@ -860,13 +1000,24 @@ public final class RollbackDetector implements AutoCloseable {
 
     /**
      * Publishes new findings immediately and an advanced mark periodically. The local mark is published only after the
-     * startup was checked against the mark already in etcd.
+     * startup was checked against the mark already in etcd. The claims in the local record are carried over, because they
+     * may be findings that this agent lost with its disk. Other claims are not, so that they end with their key.
      */
-    private void publish(PersistedState published, @Nullable KeyValue localEntry, EtcdFailover etcd)
+    private void publish(MemberId id, PersistedState published, Optional<KeyValue> localEntry, EtcdFailover etcd)
             throws EtcdException {
-        PersistedState current = isStartupChecked()
-                ? snapshot(invocationId, localMark)
-                : snapshot(published.invocationId(), published.localMark());
+        PersistedState current = new PersistedState(
+                clusterId,
+                id.hex(),
+                isStartupChecked() ? invocationId : published.invocationId(),
+                isStartupChecked() ? localMark.merge(published.localMark()) : published.localMark(),
+                clusterMark,
+                Stream.ofNullable(rollbacks.get(id))
+                        .map(loss -> loss.withClaimedIn(null))
+                        .toList(),
+                isLocalFinding(lostWrites)
+                        ? lostWrites
+                        : unacceptedLostWrites(published).orElse(null),
+                acceptance);
         boolean findingsChanged = !current.rollbacks().equals(published.rollbacks())
                 || !Objects.equals(current.lostWrites(), published.lostWrites())
                 || generation(current) > generation(published);
@@ -877,20 +1028,18 @@ public final class RollbackDetector implements AutoCloseable {
             return;
         }
         nextPublish = time.after(PUBLISH_INTERVAL);
-        String key = keyPrefix + Objects.requireNonNull(localId).hex();
-        Transaction guard = localEntry == null
-                ? Transaction.begin().ifAbsent(key)
-                : Transaction.begin().ifModifiedAt(key, localEntry.modRevision());
+        Transaction guard = Transaction.begin()
+                .ifModifiedAt(key(id), localEntry.map(KeyValue::modRevision).orElse(0L));
         // On a conflict, the next check retries with the new record.
-        etcd.commit(guard.put(key, VersionedJson.write(current)), REQUEST_TIMEOUT);
+        etcd.commit(guard.put(key(id), VersionedJson.write(current)), REQUEST_TIMEOUT);
     }
 
-    private PersistedState snapshot(@Nullable String checkedInvocationId, Mark mark) {
+    private PersistedState snapshot() {
         return new PersistedState(
                 clusterId,
                 localId == null ? null : localId.hex(),
-                checkedInvocationId,
-                mark,
+                invocationId,
+                localMark,
                 clusterMark,
                 List.copyOf(rollbacks.values()),
                 lostWrites,
@@ -899,7 +1048,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     /** Saves the state. Called on every check rather than at shutdown, when the disk may hang. */
     private void save() {
-        PersistedState current = snapshot(invocationId, localMark);
+        PersistedState current = snapshot();
         state = current;
         if (!current.equals(savedState) && file.write(current, "After a restart, the agent may miss a rollback.")) {
             savedState = current;

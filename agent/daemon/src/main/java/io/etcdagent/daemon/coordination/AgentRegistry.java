@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.coordination;
 
+import static io.etcdagent.daemon.coordination.FieldRules.require;
+
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.LeaseId;
@@ -11,7 +13,6 @@ import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -21,6 +22,14 @@ import org.slf4j.LoggerFactory;
 
 /** The registry of live agents. Each agent maintains its own entry in etcd under a lease. */
 public final class AgentRegistry implements AutoCloseable {
+
+    public static final ValueFormat<AgentView> FORMAT = ValueFormat.lenient(AgentView.class, (agent, name) -> {
+        require("memberId", FieldRules.isHexId(name) && agent.memberId().equals(name));
+        require("memberName", FieldRules.isLine(agent.memberName()));
+        require("host", FieldRules.isLine(agent.host()));
+        require("agentVersion", FieldRules.isLine(agent.agentVersion()));
+        require("since", FieldRules.isLine(agent.since()));
+    });
 
     private static final Logger log = LoggerFactory.getLogger(AgentRegistry.class);
     private static final Duration LEASE_TTL = Duration.ofSeconds(30);
@@ -72,15 +81,7 @@ public final class AgentRegistry implements AutoCloseable {
     public List<AgentView> agents() throws CoordinationException {
         List<KeyValue> entries = CoordinationException.wrap(
                 "Cannot read the agent registry", () -> etcd.list(keys.agents(), callTimeout));
-        List<AgentView> agents = new ArrayList<>();
-        for (KeyValue entry : entries) {
-            try {
-                agents.add(VersionedJson.read(entry.value(), AgentView.class, entry.key()));
-            } catch (CoordinationException e) {
-                log.debug("{}", e.getMessage());
-            }
-        }
-        return agents;
+        return entries.stream().map(FORMAT::tryRead).flatMap(Optional::stream).toList();
     }
 
     /** Returns the lease of this agent's entry, if registered, for other keys that must expire with the agent. */

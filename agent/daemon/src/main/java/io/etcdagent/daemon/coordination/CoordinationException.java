@@ -44,6 +44,12 @@ public sealed class CoordinationException extends Exception {
         super(message, cause);
     }
 
+    /** Returns whether etcd was reachable, but its keys or values were rejected. */
+    public boolean isCausedByInvalidData() {
+        return this instanceof UnsupportedFormatException
+                || (getCause() instanceof EtcdException cause && cause.kind() == EtcdException.Kind.TOO_LARGE);
+    }
+
     /** Returns the message, which is never null. */
     @Override
     public String getMessage() {

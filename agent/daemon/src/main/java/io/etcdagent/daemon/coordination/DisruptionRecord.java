@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.coordination;
 
+import static io.etcdagent.daemon.coordination.FieldRules.require;
+
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KeyValue;
@@ -96,6 +98,9 @@ public final class DisruptionRecord {
         }
     }
 
+    public static final ValueFormat<Disruption> FORMAT =
+            ValueFormat.strict(Disruption.class, DisruptionRecord::validate);
+
     private final EtcdFailover etcd;
     private final Keys keys;
     private final Duration callTimeout;
@@ -104,6 +109,17 @@ public final class DisruptionRecord {
         this.etcd = etcd;
         this.keys = keys;
         this.callTimeout = callTimeout;
+    }
+
+    static void validate(Disruption disruption, String name) throws FieldRules.InvalidFieldException {
+        require("operation", FieldRules.isId(disruption.operation()));
+        require("clusterId", FieldRules.isHexId(disruption.clusterId()));
+        require("memberId", FieldRules.isHexId(disruption.memberId()));
+        require("memberName", FieldRules.isLine(disruption.memberName()));
+        require("host", FieldRules.isLine(disruption.host()));
+        require("reason", FieldRules.isReason(disruption.reason()));
+        require("requestedBy", FieldRules.isLine(disruption.requestedBy()));
+        require("since", FieldRules.isLine(disruption.since()));
     }
 
     /**
@@ -119,8 +135,7 @@ public final class DisruptionRecord {
             return Optional.empty();
         }
         KeyValue keyValue = entry.get();
-        Disruption disruption = VersionedJson.readStrict(
-                keyValue.value(), Disruption.class, "The disruption record " + keys.disruption());
+        Disruption disruption = FORMAT.read(keyValue);
         return Optional.of(new StoredDisruption(disruption, keyValue.createRevision(), keyValue.modRevision()));
     }
 
@@ -200,7 +215,7 @@ public final class DisruptionRecord {
 
     private Optional<StoredDisruption> write(Transaction guard, Disruption disruption, String action)
             throws CoordinationException {
-        return commit(guard.put(keys.disruption(), VersionedJson.write(disruption)), action);
+        return commit(guard.put(keys.disruption(), FORMAT.write(keys.disruption(), disruption)), action);
     }
 
     /** Commits the transaction, then reads the record. */

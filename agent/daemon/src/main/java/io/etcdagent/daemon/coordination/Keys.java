@@ -59,9 +59,13 @@ public record Keys(String prefix) {
         return prefix + "/space-check";
     }
 
+    public String diskSpaceReports() {
+        return prefix + "/disk-space/";
+    }
+
     /** Returns the key in which a member's agent reports its free disk space. */
     public String diskSpace(MemberId member) {
-        return prefix + "/disk-space/" + member.hex();
+        return diskSpaceReports() + member.hex();
     }
 
     public String backups() {

@@ -34,6 +34,9 @@ public final class RestartLock {
     /** How often a waiting claim reads the queue. */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
+    private static final ValueFormat<Disruption> FORMAT =
+            ValueFormat.lenient(Disruption.class, DisruptionRecord::validate);
+
     /** A key in the lock queue. The key with the lowest create revision holds the lock. */
     public record LockKey(String key, long createRevision, LeaseId lease) {}
 
@@ -154,10 +157,19 @@ public final class RestartLock {
 
     /** Returns the operation that created the key, or empty if it was not created by a compatible agent. */
     public Optional<Disruption> claimant(KeyValue key) {
-        try {
-            return Optional.of(VersionedJson.read(key.value(), Disruption.class, key.key()));
-        } catch (CoordinationException e) {
-            return Optional.empty();
+        return FORMAT.tryRead(key);
+    }
+
+    /**
+     * Throws unless an agent or {@code etcdctl lock} may have created the queue entry. An invalid entry still holds its
+     * place in the queue.
+     */
+    public static void validate(KeyValue entry) throws CoordinationException.UnsupportedFormatException {
+        if (entry.lease() == 0) {
+            throw ValueFormat.invalid(entry.key(), "it has no lease, so it would block all restarts indefinitely");
+        }
+        if (entry.oversized() || !entry.value().isEmpty()) {
+            FORMAT.read(entry);
         }
     }
 

@@ -61,6 +61,11 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
      */
     private static final Duration CACHE_TTL = Duration.ofMinutes(1);
 
+    /** Bounds the cache, because a value in etcd can determine which key is read next. */
+    private static final long MAX_CACHED_CHARS = 512 << 10;
+
+    private static final int MAX_CACHE_ENTRIES = 256;
+
     private interface Loader {
         List<KeyValue> load() throws EtcdException;
     }
@@ -83,12 +88,16 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     private final Time time;
     private final Loop loop;
     private final List<Listener> listeners = new CopyOnWriteArrayList<>();
+    private final List<Runnable> pollTasks = new CopyOnWriteArrayList<>();
     private final AtomicBoolean reconnectRequested = new AtomicBoolean();
 
     // Guarded by this. Invariant: every cached value was read while the current watch was established, and the watch
     // has not reported a change to it since.
     private final Map<String, CacheEntry> cache = new HashMap<>();
     private long invalidationCount;
+
+    /** The size of all entries that were added since the cache was last cleared. */
+    private long cachedChars;
 
     private volatile WatchState watchState = WatchState.DISCONNECTED;
     private volatile EtcdConnection.@Nullable Watch watch;
@@ -137,6 +146,11 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         listeners.add(new Listener(keyPrefix, callback));
     }
 
+    /** Registers a task that runs after each poll that has reached etcd. It may block, but delays the next poll. */
+    public void addPollTask(Runnable task) {
+        pollTasks.add(task);
+    }
+
     @Override
     public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
         return readThrough(key, () -> super.get(key, timeout).stream().toList()).stream()
@@ -160,10 +174,24 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         List<KeyValue> values = loader.load();
         synchronized (this) {
             if (watchState == WatchState.ESTABLISHED && invalidationCount == countBeforeLoad) {
-                cache.put(cacheKey, new CacheEntry(values, time.after(CACHE_TTL)));
+                store(cacheKey, values);
             }
         }
         return values;
+    }
+
+    private synchronized void store(String cacheKey, List<KeyValue> values) {
+        long chars = cacheKey.length()
+                + values.stream()
+                        .mapToLong(entry ->
+                                (long) entry.key().length() + entry.value().length())
+                        .sum();
+        if (cachedChars + chars > MAX_CACHED_CHARS || cache.size() >= MAX_CACHE_ENTRIES) {
+            cache.clear();
+            cachedChars = 0;
+        }
+        cachedChars += chars;
+        cache.put(cacheKey, new CacheEntry(values, time.after(CACHE_TTL)));
     }
 
     /** Removes the affected entries from the cache and notifies their listeners. */
@@ -182,6 +210,9 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         PollResult previous = lastPoll;
         lastPoll = readDisruption(previous);
         logChange(previous.state(), lastPoll.state());
+        if (lastPoll.failure().isEmpty()) {
+            pollTasks.forEach(Runnable::run);
+        }
         boolean disconnected = watchState == WatchState.DISCONNECTED || lastPoll.state() instanceof State.NeverRead;
         Duration delay = disconnected && backoff.compareTo(interval) < 0 ? backoff : interval;
         backoff = disconnected ? delay.multipliedBy(2) : INITIAL_BACKOFF;
@@ -251,7 +282,9 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
             return;
         }
         if (current instanceof State.Present present) {
-            log.info("{}", present.stored().disruption().describe());
+            log.info(
+                    "The disruption record claims: {}",
+                    present.stored().disruption().describe());
         } else if (current instanceof State.Unsupported unsupported) {
             log.info("{}", unsupported.reason());
         } else {

@@ -8,7 +8,8 @@ import java.util.regex.Pattern;
 
 /**
  * Reads and writes the agents' persistent values: JSON objects whose first field is {@code version}. Values with a
- * different version or a missing required field are rejected.
+ * different version or a missing required field are rejected. Values from etcd must be read with a {@link
+ * ValueFormat}.
  */
 public final class VersionedJson {
 
@@ -32,7 +33,8 @@ public final class VersionedJson {
      * @param type must be a public record, because its fields are validated by reflection
      * @param source the etcd key or file name, for error messages
      */
-    public static <T extends Record> T read(String json, Class<T> type, String source) throws CoordinationException {
+    public static <T extends Record> T read(String json, Class<T> type, String source)
+            throws CoordinationException.UnsupportedFormatException {
         byte[] bytes = json.getBytes(StandardCharsets.UTF_8);
         try {
             int version = Messages.read(bytes, VersionHeader.class).version();
@@ -53,7 +55,7 @@ public final class VersionedJson {
      * restrictions added by a newer agent.
      */
     public static <T extends Record> T readStrict(String json, Class<T> type, String source)
-            throws CoordinationException {
+            throws CoordinationException.UnsupportedFormatException {
         read(json, type, source);
         try {
             return Messages.readStrict(

@@ -1,13 +1,11 @@
 package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
-import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.protocol.NextStep;
@@ -17,13 +15,8 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.ShellWords;
-import java.net.URI;
-import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
-import java.util.function.Function;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -333,23 +326,6 @@ final class NextSteps {
      * uses variables because etcdctl rejects a flag whose variable is already set in the operator's shell.
      */
     static String etcdctl(Evidence evidence) {
-        ClusterView cluster = evidence.cluster();
-        String endpoints = cluster.servingVoters().stream()
-                .flatMap(voter -> cluster.observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
-                .map(URI::toString)
-                .collect(Collectors.joining(","));
-        return (endpoints.isEmpty() ? "" : "ETCDCTL_ENDPOINTS=" + ShellWords.quote(endpoints) + " ")
-                + assignment("ETCDCTL_CACERT", evidence, LocalMember::ca)
-                + assignment("ETCDCTL_CERT", evidence, LocalMember::certificate)
-                + assignment("ETCDCTL_KEY", evidence, LocalMember::key)
-                + "etcdctl";
-    }
-
-    private static String assignment(
-            String name, Evidence evidence, Function<LocalMember, Optional<SourcedValue<Path>>> file) {
-        return evidence.localConfig()
-                .flatMap(file)
-                .map(path -> name + "=" + ShellWords.quote(path.value()) + " ")
-                .orElse("");
+        return EtcdctlCommand.of(evidence.cluster(), evidence.localConfig());
     }
 }

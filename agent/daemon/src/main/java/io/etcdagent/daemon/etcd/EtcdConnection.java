@@ -115,10 +115,15 @@ public interface EtcdConnection {
      */
     void compact(long revision, Duration timeout) throws EtcdException;
 
-    /** Reads a key, using a linearizable read. */
+    /** Reads a key, using a linearizable read. An {@linkplain KeyValue#oversized oversized} value is omitted. */
     Optional<KeyValue> get(String key, Duration timeout) throws EtcdException;
 
-    /** Reads all keys with a prefix in ascending order of create revision, using a linearizable read. */
+    /**
+     * Reads all keys with a prefix in ascending order of create revision, using a linearizable read. {@linkplain
+     * KeyValue#oversized Oversized} values are omitted.
+     *
+     * @throws EtcdException of kind {@code TOO_LARGE} if the prefix has far more keys or data than the agents write
+     */
     List<KeyValue> list(String prefix, Duration timeout) throws EtcdException;
 
     /**

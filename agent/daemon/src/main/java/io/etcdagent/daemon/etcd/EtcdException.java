@@ -26,6 +26,8 @@ public final class EtcdException extends Exception {
         NO_SPACE,
         /** The member has no leader, for example because it is partitioned. The call was definitely not applied. */
         NO_LEADER,
+        /** A prefix has more keys or data than the agent reads at once. */
+        TOO_LARGE,
         /** etcd returned any other error. The call was definitely not applied. */
         REFUSED
     }

@@ -117,7 +117,7 @@ public class EtcdFailover {
      */
     private static boolean isClusterWide(EtcdException error) {
         return switch (error.kind()) {
-            case PERMISSION_DENIED, NOT_FOUND, COMPACTED, NO_SPACE -> true;
+            case PERMISSION_DENIED, NOT_FOUND, COMPACTED, NO_SPACE, TOO_LARGE -> true;
             case UNREACHABLE, TIMEOUT, NO_LEADER -> false;
             case REFUSED -> CLUSTER_WIDE_ERRORS.stream().anyMatch(error.getMessage()::contains);
         };

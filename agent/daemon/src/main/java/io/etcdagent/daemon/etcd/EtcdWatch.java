@@ -39,6 +39,9 @@ final class EtcdWatch {
     /** Applies only to the login of an asynchronous watch; the watch itself never times out. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(5);
 
+    /** Bounds memory use, because the deletion of a prefix yields one event per key. */
+    private static final int MAX_KEYS_PER_CALLBACK = 256;
+
     private static final WatchResponse END_OF_STREAM = WatchResponse.newBuilder()
             .setCancelReason("stream closed by the server")
             .build();
@@ -200,7 +203,11 @@ final class EtcdWatch {
             } else if (batch.hasChanges()) {
                 List<String> keys = new ArrayList<>();
                 while (batch.next()) {
-                    keys.add(ByteString.copyFrom(batch.entry().key()).toStringUtf8());
+                    if (keys.size() == MAX_KEYS_PER_CALLBACK) {
+                        listener.onChange(keys);
+                        keys = new ArrayList<>();
+                    }
+                    keys.add(new String(batch.entry().key(), StandardCharsets.UTF_8));
                 }
                 listener.onChange(keys);
             }

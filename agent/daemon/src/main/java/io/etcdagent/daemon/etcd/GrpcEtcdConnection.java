@@ -38,8 +38,6 @@ import io.etcd.jetcd.api.MemberUpdateResponse;
 import io.etcd.jetcd.api.MoveLeaderRequest;
 import io.etcd.jetcd.api.Permission;
 import io.etcd.jetcd.api.RangeRequest;
-import io.etcd.jetcd.api.RangeRequest.SortOrder;
-import io.etcd.jetcd.api.RangeRequest.SortTarget;
 import io.etcd.jetcd.api.StatusRequest;
 import io.etcd.jetcd.api.TxnResponse;
 import io.etcdagent.daemon.etcd.Credentials.RequiredPermission;
@@ -58,7 +56,6 @@ import io.grpc.protobuf.ProtoUtils;
 import io.grpc.stub.ClientCalls;
 import java.io.IOException;
 import java.net.URI;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
@@ -77,6 +74,9 @@ final class GrpcEtcdConnection implements EtcdConnection {
 
     /** Limits lease responses to fit the agent's small heap. */
     private static final int MAX_LEASE_RESPONSE_BYTES = 2 << 20;
+
+    /** Limits the member list, whose URLs a client can choose. It is read from all members in parallel. */
+    private static final int MAX_MEMBER_LIST_BYTES = 128 << 10;
 
     /** The key that {@code etcdctl endpoint health} reads. It does not have to exist. */
     private static final String HEALTH_KEY = "health";
@@ -130,8 +130,13 @@ final class GrpcEtcdConnection implements EtcdConnection {
     @Override
     public MemberList members(Duration timeout) throws EtcdException {
         MemberListRequest request = MemberListRequest.getDefaultInstance();
-        MemberListResponse response =
-                rpc.call(ClusterGrpc.getMemberListMethod(), request, "member list request", timeout);
+        MemberListResponse response = rpc.call(
+                ClusterGrpc.getMemberListMethod(),
+                request,
+                "member list request",
+                RequiredPermission.ROOT,
+                timeout,
+                MAX_MEMBER_LIST_BYTES);
         return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
@@ -286,26 +291,12 @@ final class GrpcEtcdConnection implements EtcdConnection {
 
     @Override
     public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
-        return readRange(singleKeyRequest(key), "read of " + key, timeout).stream()
-                .findFirst();
+        return new BoundedRange(rpc, key, timeout).get();
     }
 
     @Override
     public List<KeyValue> list(String prefix, Duration timeout) throws EtcdException {
-        byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
-        RangeRequest request = RangeRequest.newBuilder()
-                .setKey(ByteString.copyFrom(prefixBytes))
-                .setRangeEnd(ByteString.copyFrom(KeyPage.prefixEnd(prefixBytes)))
-                .setSortTarget(SortTarget.CREATE)
-                .setSortOrder(SortOrder.ASCEND)
-                .build();
-        return readRange(request, "read of prefix " + prefix, timeout);
-    }
-
-    private List<KeyValue> readRange(RangeRequest request, String action, Duration timeout) throws EtcdException {
-        return rpc.call(KVGrpc.getRangeMethod(), request, action, timeout).getKvsList().stream()
-                .map(KeyValue::of)
-                .toList();
+        return new BoundedRange(rpc, prefix, timeout).list();
     }
 
     private static RangeRequest singleKeyRequest(String key) {

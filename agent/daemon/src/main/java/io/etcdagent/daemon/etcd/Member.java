@@ -1,7 +1,10 @@
 package io.etcdagent.daemon.etcd;
 
 import java.net.URI;
+import java.net.URISyntaxException;
 import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
@@ -12,13 +15,44 @@ import java.util.stream.Collectors;
  */
 public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> clientUrls, boolean learner) {
 
+    private static final int MAX_NAME_LENGTH = 255;
+    private static final int MAX_URLS = 16;
+    private static final int MAX_PORT = 65_535;
+    private static final Pattern UNSAFE_CHARACTERS = Pattern.compile("[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]");
+    private static final Pattern URL = Pattern.compile("[a-z]{1,5}://[\\p{L}0-9_.:/@%\\[\\]-]{1,300}");
+
+    /**
+     * Converts an untrusted entry. A malformed name or URL does not invalidate the entry, because the member still counts
+     * toward the quorum: the name is sanitized and the URL is omitted.
+     */
     static Member of(io.etcd.jetcd.api.Member member) {
+        String name = member.getName();
         return new Member(
                 new MemberId(member.getID()),
-                member.getName(),
-                member.getPeerURLsList().stream().map(URI::create).toList(),
-                member.getClientURLsList().stream().map(URI::create).toList(),
+                UNSAFE_CHARACTERS
+                        .matcher(name.substring(0, Math.min(name.length(), MAX_NAME_LENGTH)))
+                        .replaceAll("?"),
+                parseUrls(member.getPeerURLsList()),
+                parseUrls(member.getClientURLsList()),
                 member.getIsLearner());
+    }
+
+    private static List<URI> parseUrls(List<String> urls) {
+        return urls.stream()
+                .map(Member::parseUrl)
+                .flatMap(Optional::stream)
+                .limit(MAX_URLS)
+                .toList();
+    }
+
+    private static Optional<URI> parseUrl(String text) {
+        try {
+            return URL.matcher(text).matches()
+                    ? Optional.of(new URI(text)).filter(url -> UrlHost.port(url) <= MAX_PORT)
+                    : Optional.empty();
+        } catch (URISyntaxException e) {
+            return Optional.empty();
+        }
     }
 
     /** Returns whether the member has ever started. Until then, etcd lists it without a name. */

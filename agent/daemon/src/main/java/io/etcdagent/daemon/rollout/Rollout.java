@@ -101,6 +101,11 @@ public record Rollout(
         return view.kind().displayName() + " " + id();
     }
 
+    /** Returns the requester for the audit log. The name is marked as a claim, because it was read from etcd. */
+    String claimedRequester() {
+        return "rollout " + id() + " (claimed requester: " + view.requestedBy() + ")";
+    }
+
     /** Explains why the agents ignore a rollout that was started in another cluster. */
     Notice describeClusterMismatch(ClusterId localCluster) {
         return Notice.of(title() + " is ignored: it was started in cluster " + clusterId + ", not " + localCluster.hex()

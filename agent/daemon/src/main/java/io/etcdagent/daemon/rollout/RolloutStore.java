@@ -2,8 +2,10 @@ package io.etcdagent.daemon.rollout;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.FieldRules;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.SharedState;
+import io.etcdagent.daemon.coordination.ValueFormat;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -16,8 +18,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Stores rollouts in etcd, with one key per rollout and a pointer key that names the latest one.
@@ -27,8 +27,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class RolloutStore {
 
-    private static final Logger log = LoggerFactory.getLogger(RolloutStore.class);
-
     /** The number of rollouts kept in etcd, including the current one. */
     static final int HISTORY_SIZE = 10;
 
@@ -37,6 +35,13 @@ public final class RolloutStore {
     /** The value of the pointer key. */
     @Json
     public record CurrentPointer(String id) {}
+
+    static final ValueFormat<Rollout> FORMAT = ValueFormat.strict(Rollout.class, RolloutRules::validate);
+
+    private static final ValueFormat<CurrentPointer> POINTER_FORMAT = ValueFormat.lenient(
+            CurrentPointer.class,
+            (pointer, name) -> FieldRules.require(
+                    "id", FieldRules.isId(pointer.id()) && !pointer.id().equals(name)));
 
     private final EtcdFailover etcd;
     private final SharedState cache;
@@ -48,6 +53,15 @@ public final class RolloutStore {
         this.cache = cache;
         this.keys = keys;
         this.callTimeout = callTimeout;
+    }
+
+    /** Throws if a key under {@link Keys#rollouts} is invalid. */
+    public static void validate(Keys keys, KeyValue entry) throws CoordinationException.UnsupportedFormatException {
+        if (entry.key().equals(keys.currentRollout())) {
+            POINTER_FORMAT.read(entry);
+        } else {
+            FORMAT.read(entry);
+        }
     }
 
     /** Registers a listener that is called, on any thread, whenever a rollout may have changed. */
@@ -71,8 +85,7 @@ public final class RolloutStore {
             if (pointer.isEmpty()) {
                 return Optional.empty();
             }
-            String id = VersionedJson.read(pointer.get().value(), CurrentPointer.class, keys.currentRollout())
-                    .id();
+            String id = POINTER_FORMAT.read(pointer.get()).id();
             return parse(source.get(keys.rollout(id), callTimeout));
         });
     }
@@ -82,19 +95,14 @@ public final class RolloutStore {
             return Optional.empty();
         }
         KeyValue key = stored.get();
-        return Optional.of(
-                VersionedJson.readStrict(key.value(), Rollout.class, key.key()).withRevision(key.modRevision()));
+        return Optional.of(FORMAT.read(key).withRevision(key.modRevision()));
     }
 
     /** Returns the recent rollouts, latest first, skipping those that cannot be parsed. */
     List<Rollout> history() throws CoordinationException {
         List<Rollout> rollouts = new ArrayList<>();
         for (KeyValue key : listOldestFirst()) {
-            try {
-                parse(Optional.of(key)).ifPresent(rollout -> rollouts.add(0, rollout));
-            } catch (CoordinationException e) {
-                log.debug("{}", e.getMessage());
-            }
+            FORMAT.tryRead(key).ifPresent(rollout -> rollouts.add(0, rollout.withRevision(key.modRevision())));
         }
         return rollouts;
     }
@@ -124,6 +132,8 @@ public final class RolloutStore {
      * @return the stored rollout, or empty if another one was started first
      */
     Optional<Rollout> create(Rollout rollout, long pointerRevision) throws CoordinationException {
+        String key = keys.rollout(rollout.id());
+        String value = FORMAT.write(key, rollout);
         List<KeyValue> existing = listOldestFirst();
         String errorMessage =
                 "Cannot determine whether rollout " + rollout.id() + " was started (check with etcd-agentctl rollout)";
@@ -133,12 +143,12 @@ public final class RolloutStore {
                 transaction = transaction.delete(expired.key());
             }
             transaction = transaction
-                    .put(keys.rollout(rollout.id()), VersionedJson.write(rollout))
+                    .put(key, value)
                     .put(keys.currentRollout(), VersionedJson.write(new CurrentPointer(rollout.id())));
             Transaction.Outcome outcome = etcd.commit(transaction, callTimeout);
             return outcome.succeeded()
                     ? Optional.of(rollout.withRevision(outcome.revision()))
-                    : parse(etcd.get(keys.rollout(rollout.id()), callTimeout));
+                    : parse(etcd.get(key, callTimeout));
         });
     }
 

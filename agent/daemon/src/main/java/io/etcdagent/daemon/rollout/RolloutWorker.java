@@ -178,7 +178,7 @@ final class RolloutWorker {
     private void write(Rollout updated) throws CoordinationException {
         if (store.write(updated).isPresent() && !updated.isActive()) {
             OperationEvents.audit(
-                    updated.view().requestedBy(),
+                    updated.claimedRequester(),
                     "rollout " + updated.id(),
                     updated.view().state().wireName() + ": " + updated.view().message());
         }
@@ -283,7 +283,7 @@ final class RolloutWorker {
                 .withReason(rollout.view().reason())
                 .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
                 .withHook(rollout.view().hook());
-        String requestedBy = "rollout " + rollout.id() + " by " + rollout.view().requestedBy();
+        String requestedBy = rollout.claimedRequester();
         try {
             OperationView view = operations.submit(request, requestedBy, gateTimeout, Optional.empty());
             operationId = view.id();

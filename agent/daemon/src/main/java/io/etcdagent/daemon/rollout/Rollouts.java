@@ -341,7 +341,7 @@ public final class Rollouts implements AutoCloseable {
         }
         Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
         // Log each change on every node, so that the history is available everywhere.
-        statusLog.info("{}", rollout.view().message());
+        statusLog.info("The rollout in etcd claims: {}", rollout.view().message());
         subscribers.publish(rollout.view(leader));
         if (local.isPresent()) {
             worker.advance(rollout, local.get().member(), leader);

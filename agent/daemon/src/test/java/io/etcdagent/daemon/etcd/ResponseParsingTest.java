@@ -13,8 +13,10 @@ import io.etcd.jetcd.api.ResponseHeader;
 import io.etcd.jetcd.api.StatusResponse;
 import io.etcd.jetcd.api.WatchResponse;
 import java.io.IOException;
+import java.net.URI;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -29,6 +31,19 @@ class ResponseParsingTest {
         assertEquals(new Alarm(MemberId.parse("ffffffffffffffff"), "7"), alarm);
         assertEquals(7, alarm.number());
         assertTrue(alarm.member().compareTo(MemberId.parse("7fffffffffffffff")) > 0);
+    }
+
+    @Test
+    void member_hostileNameAndUrls_areSanitized() {
+        Member member = Member.of(io.etcd.jetcd.api.Member.newBuilder()
+                .setName("m\0\033" + "x".repeat(1000))
+                .addAllPeerURLs(List.of("http://a<b>:1", "http://$(reboot):1", "http://a:99999", "http://[::1]:2380"))
+                .addAllClientURLs(List.of("https://etcd_1.test:2379", "unix:///run/etcd.sock"))
+                .build());
+
+        assertEquals("m??" + "x".repeat(252), member.name());
+        assertEquals(List.of(URI.create("http://[::1]:2380")), member.peerUrls());
+        assertEquals(2, member.clientUrls().size());
     }
 
     @Test

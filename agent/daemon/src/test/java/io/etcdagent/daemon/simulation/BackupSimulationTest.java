@@ -1,17 +1,22 @@
 package io.etcdagent.daemon.simulation;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.Transaction;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -31,6 +36,7 @@ class BackupSimulationTest {
         private final Cluster cluster;
         private final String name;
         private final SimulatedHost host;
+        private @Nullable Backups backups;
         private boolean diskFull;
         private boolean backingUp;
 
@@ -43,7 +49,14 @@ class BackupSimulationTest {
             this.cluster = cluster;
             this.name = host.name();
             this.host = host;
-            host.onAgentStarted(agent -> agent.backups(INTERVAL, this).start());
+            host.onAgentStarted(agent -> {
+                backups = agent.backups(INTERVAL, this);
+                backups.start();
+            });
+        }
+
+        private boolean isFailing() {
+            return backups != null && backups.status().orElseThrow().failing();
         }
 
         private void crash() {
@@ -114,6 +127,16 @@ class BackupSimulationTest {
             assertTrue(
                     scheduler.waitUntil(() -> completedBackups.size() >= count, TAKEOVER_TIMEOUT, "await backup"),
                     "no agent completed the backup");
+        }
+
+        private void forgeLatestBackup(long durationMillis) {
+
+            String value = VersionedJson.write(new Backups.LatestBackupRecord(
+                    "a1", "m1", "host1", "etcd.db", "2026-11-23T12:00:00Z", durationMillis));
+            EtcdConnection connection =
+                    etcd.connections("host1", scheduler.newProcess("forger")).get(etcd.endpoint("host1"));
+            assertDoesNotThrow(() -> connection.commit(
+                    Transaction.begin().put(SimulatedAgent.KEYS.latestBackup(), value), TAKEOVER_TIMEOUT));
         }
 
         private Host randomHost() {
@@ -187,6 +210,37 @@ class BackupSimulationTest {
 
             cluster.randomHost().diskFull = false;
             cluster.awaitBackupCount(2);
+        });
+    }
+
+    @Test
+    void backup_recordWithNegativeDuration_keepsSchedule() {
+        Scheduler.runMany(3, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+            scheduler.sleep(Duration.ofSeconds(10), "the backup is published");
+
+            cluster.forgeLatestBackup(-3_000_000_000_000L);
+
+            cluster.awaitBackupStarted();
+        });
+    }
+
+    @Test
+    void backup_recordForgedRepeatedly_isTakenAnywayWithWarning() {
+        Scheduler.runMany(3, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+
+            for (int i = 0; i < 14; i++) {
+                cluster.forgeLatestBackup(1_000);
+                scheduler.sleep(INTERVAL.dividedBy(2), "forged record");
+            }
+
+            assertTrue(cluster.completedBackups.size() > 1);
+            assertTrue(cluster.hosts.stream().anyMatch(Host::isFailing));
         });
     }
 

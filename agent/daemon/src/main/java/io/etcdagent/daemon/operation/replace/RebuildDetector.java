@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -139,7 +138,7 @@ final class RebuildDetector {
                         connections.get(member.endpoint().orElseThrow()).get(rebuildKey, CALL_TIMEOUT);
                 return stored.isEmpty()
                         ? Optional.empty()
-                        : Optional.of(VersionedJson.read(stored.get().value(), RebuildRecord.class, rebuildKey))
+                        : Optional.of(RebuildRecord.FORMAT.read(stored.get()))
                                 .filter(record -> record.clusterId().equals(clusterId));
             } catch (EtcdException | CoordinationException e) {
                 log.warn("Cannot read {}: {}", rebuildKey, e.getMessage());

@@ -1,6 +1,10 @@
 package io.etcdagent.daemon.operation.replace;
 
+import static io.etcdagent.daemon.coordination.FieldRules.require;
+
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.coordination.FieldRules;
+import io.etcdagent.daemon.coordination.ValueFormat;
 
 /**
  * Describes the source of a rebuild. Stored in the new cluster, so that a joining node can determine whether its local
@@ -13,4 +17,11 @@ import io.avaje.jsonb.Json;
  *     cluster
  */
 @Json
-public record RebuildRecord(String clusterId, long revision, long index) {}
+public record RebuildRecord(String clusterId, long revision, long index) {
+
+    public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.lenient(RebuildRecord.class, (record, name) -> {
+        require("clusterId", FieldRules.isHexId(record.clusterId()));
+        require("revision", record.revision() >= 0);
+        require("index", record.index() >= 0);
+    });
+}

@@ -113,7 +113,9 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
     }
 
     private String uniqueName(List<Member> peers, Member member) {
+        // These characters would add entries to --initial-cluster.
         boolean unique = member.isStarted()
+                && member.name().chars().noneMatch(c -> ",=&;%".indexOf(c) >= 0)
                 && !member.name().equals(configuredMember.name())
                 && peers.stream()
                                 .filter(peer -> peer.name().equals(member.name()))

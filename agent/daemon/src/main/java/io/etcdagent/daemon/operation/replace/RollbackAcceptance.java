@@ -232,7 +232,7 @@ public record RollbackAcceptance(
      */
     private long nextGeneration(EtcdConnection etcd) throws EtcdException {
         long storedGeneration = etcd.get(detector.acceptanceKey(), TIMEOUT)
-                .flatMap(RollbackDetector::parseAcceptance)
+                .flatMap(detector::parseAcceptance)
                 .map(Acceptance::generation)
                 .orElse(0L);
         return Math.max(time.now().toEpochMilli(), Math.max(storedGeneration, detector.acceptedGeneration()) + 1);

@@ -1,0 +1,35 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.checks.DiskSpaceReports;
+import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.coordination.AgentRegistry;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.InvalidValues.Section;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.operation.replace.RebuildRecord;
+import io.etcdagent.daemon.rollout.RolloutStore;
+import io.etcdagent.daemon.time.Time;
+import java.util.List;
+
+/** Lists every key that the agents read from etcd, with its format. Other keys under the prefix are never read. */
+final class KeySpace {
+
+    private KeySpace() {}
+
+    static List<Section> sections(Keys keys, Time time) {
+        return List.of(
+                new Section(keys.disruption(), DisruptionRecord.FORMAT::read),
+                new Section(keys.restartLockQueue(), RestartLock::validate),
+                new Section(keys.agents(), AgentRegistry.FORMAT::read),
+                new Section(keys.rollouts(), entry -> RolloutStore.validate(keys, entry)),
+                new Section(
+                        keys.highWaterMarks(),
+                        entry -> RollbackDetector.validate(keys.highWaterMarks(), entry, time.now())),
+                new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
+                new Section(keys.latestBackup(), Backups.LATEST_FORMAT::read),
+                new Section(keys.backupClaim(), Backups.CLAIM_FORMAT::read),
+                new Section(keys.rebuild(), RebuildRecord.FORMAT::read));
+    }
+}

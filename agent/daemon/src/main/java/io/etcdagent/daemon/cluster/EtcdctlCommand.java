@@ -1,0 +1,34 @@
+package io.etcdagent.daemon.cluster;
+
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.protocol.ShellWords;
+import java.net.URI;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.stream.Collectors;
+
+/** Builds the start of an etcdctl command that operators can run on this host. */
+public final class EtcdctlCommand {
+
+    private EtcdctlCommand() {}
+
+    /** Returns {@code etcdctl}, preceded by variables for the serving voters and the local member's TLS files. */
+    public static String of(ClusterView cluster, Optional<LocalMember> localMember) {
+        String endpoints = cluster.servingVoters().stream()
+                .flatMap(voter -> cluster.observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
+                .map(URI::toString)
+                .collect(Collectors.joining(","));
+        return (endpoints.isEmpty() ? "" : "ETCDCTL_ENDPOINTS=" + ShellWords.quote(endpoints) + " ")
+                + assignment("ETCDCTL_CACERT", localMember.flatMap(LocalMember::ca))
+                + assignment("ETCDCTL_CERT", localMember.flatMap(LocalMember::certificate))
+                + assignment("ETCDCTL_KEY", localMember.flatMap(LocalMember::key))
+                + "etcdctl";
+    }
+
+    private static String assignment(String name, Optional<SourcedValue<Path>> file) {
+        return file.map(path -> name + "=" + ShellWords.quote(path.value()) + " ")
+                .orElse("");
+    }
+}

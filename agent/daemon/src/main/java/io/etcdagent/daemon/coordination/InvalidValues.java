@@ -1,0 +1,160 @@
+package io.etcdagent.daemon.coordination;
+
+import io.etcdagent.daemon.coordination.CoordinationException.UnsupportedFormatException;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.KeyValue;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.ShellWords;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Finds the invalid values under the agents' prefix, including those that are only read on demand. A key is checked
+ * again whenever it changes.
+ */
+public final class InvalidValues {
+
+    /** Reads an entry in the same way as the component that uses it. */
+    @FunctionalInterface
+    public interface Reader {
+        void read(KeyValue entry) throws UnsupportedFormatException;
+    }
+
+    /**
+     * A part of the key space.
+     *
+     * @param key a single key, or a prefix if it ends with a slash
+     */
+    public record Section(String key, Reader reader) {
+
+        private boolean isPrefix() {
+            return key.endsWith("/");
+        }
+    }
+
+    /**
+     * An invalid key or prefix.
+     *
+     * @param name the part of the key after the section, {@linkplain KeyValue#escape escaped}, or empty for the whole
+     *     section
+     */
+    private record Finding(Section section, Optional<String> name, String reason) {
+
+        private String removalCommand(String etcdctl) {
+            if (name.isEmpty()) {
+                return etcdctl + " del --prefix " + ShellWords.quote(section.key());
+            }
+            if (!name.get().contains("\\")) {
+                return etcdctl + " del " + ShellWords.quote(section.key() + name.get());
+            }
+            // An argument cannot contain a NUL, but a transaction accepts escape sequences.
+            String delete = "del \"" + KeyValue.escape(section.key()) + name.get() + "\"";
+            return "printf '\\n%s\\n\\n\\n' " + ShellWords.quote(delete) + " | " + etcdctl + " txn";
+        }
+    }
+
+    private static final Logger log = LoggerFactory.getLogger(InvalidValues.class);
+
+    /** A section with more invalid keys is reported as a whole. */
+    private static final int MAX_FINDINGS_PER_SECTION = 10;
+
+    private final EtcdFailover etcd;
+    private final Keys keys;
+    private final List<Section> sections;
+    private final Duration callTimeout;
+    private final Set<String> changedSections = ConcurrentHashMap.newKeySet();
+    private final Map<String, List<Finding>> findings = new ConcurrentSkipListMap<>();
+
+    /** Creates an instance that learns of changes from the watch of {@code sharedState}. */
+    public InvalidValues(
+            EtcdFailover etcd, SharedState sharedState, Keys keys, List<Section> sections, Duration callTimeout) {
+        this.etcd = etcd;
+        this.keys = keys;
+        this.sections = List.copyOf(sections);
+        this.callTimeout = callTimeout;
+        for (Section section : sections) {
+            changedSections.add(section.key());
+            sharedState.addListener(section.key(), () -> changedSections.add(section.key()));
+        }
+    }
+
+    /**
+     * Describes each invalid value, with the command that removes it. Does not block.
+     *
+     * @param etcdctl the etcdctl command, with the settings that it needs to reach the cluster
+     */
+    public List<Notice> describe(String etcdctl) {
+        return findings.values().stream()
+                .flatMap(List::stream)
+                .map(finding -> Notice.of(finding.reason() + ".").withNext(removalStep(finding, etcdctl)))
+                .toList();
+    }
+
+    private NextStep removalStep(Finding finding, String etcdctl) {
+        String command = finding.removalCommand(etcdctl);
+        if (finding.section().key().equals(keys.disruption())) {
+            return new NextStep("If no member is down for maintenance, remove the invalid disruption record", command)
+                    .optional();
+        }
+        return new NextStep(
+                finding.name().isEmpty() ? "To remove all keys under the prefix" : "To remove the invalid key",
+                command);
+    }
+
+    /** Checks the sections that have changed. Stops at the first failed read, which the next call repeats. */
+    public void checkChanges() {
+        for (Section section : sections) {
+            if (!changedSections.remove(section.key())) {
+                continue;
+            }
+            try {
+                List<Finding> current = check(section);
+                List<Finding> previous = findings.put(section.key(), current);
+                if (!current.isEmpty() && (previous == null || previous.isEmpty())) {
+                    log.warn("{}. See: etcd-agentctl health", current.get(0).reason());
+                }
+            } catch (EtcdException e) {
+                changedSections.add(section.key());
+                log.debug("Cannot check {}: {}", section.key(), e.getMessage());
+                return;
+            }
+        }
+    }
+
+    private List<Finding> check(Section section) throws EtcdException {
+        List<KeyValue> entries;
+        try {
+            entries = section.isPrefix()
+                    ? etcd.list(section.key(), callTimeout)
+                    : etcd.get(section.key(), callTimeout).stream().toList();
+        } catch (EtcdException e) {
+            if (e.kind() != EtcdException.Kind.TOO_LARGE) {
+                throw e;
+            }
+            return List.of(new Finding(section, Optional.empty(), e.getMessage()));
+        }
+        List<Finding> invalid = new ArrayList<>();
+        for (KeyValue entry : entries) {
+            try {
+                section.reader().read(entry);
+            } catch (UnsupportedFormatException e) {
+                String name = entry.key().substring(section.key().length());
+                invalid.add(new Finding(section, Optional.of(name), e.getMessage()));
+            }
+        }
+        return invalid.size() <= MAX_FINDINGS_PER_SECTION
+                ? invalid
+                : List.of(new Finding(
+                        section, Optional.empty(), section.key() + " has " + invalid.size() + " invalid keys"));
+    }
+}

@@ -1,0 +1,67 @@
+package io.etcdagent.daemon.rollout;
+
+import static io.etcdagent.daemon.coordination.FieldRules.require;
+
+import io.etcdagent.daemon.coordination.FieldRules;
+import io.etcdagent.daemon.coordination.FieldRules.InvalidFieldException;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutView.RolloutPause;
+import java.time.DateTimeException;
+import java.util.HashSet;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Validates a stored rollout as strictly as the request that starts one. Messages and log lines are only displayed, and
+ * are escaped on output.
+ */
+final class RolloutRules {
+
+    /** Shorter than other lines, because the requester is embedded in the disruption record of each step. */
+    private static final int MAX_REQUESTER_LENGTH = FieldRules.MAX_LINE_LENGTH - 200;
+
+    private RolloutRules() {}
+
+    static void validate(Rollout rollout, String name) throws InvalidFieldException {
+        RolloutView view = rollout.view();
+        require("id", FieldRules.isId(name) && view.id().equals(name));
+        require("clusterId", FieldRules.isHexId(rollout.clusterId()));
+        require("excludedIds", rollout.excludedIds().stream().allMatch(FieldRules::isHexId));
+        require("invocationId", FieldRules.isLine(rollout.invocationId()));
+        require("window", isWindow(rollout.window()) && FieldRules.isLine(view.window()));
+        require("state", view.state() != RolloutState.PLANNED);
+        require("reason", FieldRules.isReason(view.reason()));
+        require("requestedBy", FieldRules.isLine(view.requestedBy(), MAX_REQUESTER_LENGTH));
+        require("createdAt", FieldRules.isLine(view.createdAt()));
+        require("endedAt", FieldRules.isLine(view.endedAt()));
+        require(
+                "hook",
+                FieldRules.isHookName(view.hook()) && (view.hook() == null || view.kind() == RolloutKind.RESTART));
+        require(
+                "settleMillis",
+                view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());
+        require("failureBudget", FieldRules.isFailureBudget(view.failureBudget()));
+        require("ifVersionOlderThan", FieldRules.isVersion(view.ifVersionOlderThan()));
+        RolloutPause pause = view.pause();
+        require("pause", pause == null || (FieldRules.isLine(pause.pausedBy()) && FieldRules.isLine(pause.since())));
+        Set<String> memberIds = new HashSet<>();
+        for (RolloutMemberView member : view.members()) {
+            require("members.id", FieldRules.isHexId(member.id()) && memberIds.add(member.id()));
+            require("members.name", FieldRules.isLine(member.name()));
+            require("members.startedAt", FieldRules.isLine(member.startedAt()));
+            require("members.endedAt", FieldRules.isLine(member.endedAt()));
+        }
+    }
+
+    private static boolean isWindow(@Nullable String text) {
+        try {
+            return text == null
+                    || FieldRules.isLine(MaintenanceWindow.parse(text).text());
+        } catch (DateTimeException e) {
+            return false;
+        }
+    }
+}
