@@ -21,6 +21,10 @@ final class JournalLogFormatter extends Formatter {
     /** journald starts a new entry after 48 KiB (LineMax=), and a character takes up to three bytes. */
     private static final int MAX_LINE_LENGTH = 15_000;
 
+    // The log manager holds loggers only weakly, and a collected logger loses its level.
+    private static final Logger AGENT_LOGGER = Logger.getLogger("io.etcdagent");
+    private static final Logger AUDIT_LOGGER = Logger.getLogger("audit");
+
     private final boolean forJournal;
 
     JournalLogFormatter(boolean forJournal) {
@@ -38,8 +42,8 @@ final class JournalLogFormatter extends Formatter {
         console.setFormatter(new JournalLogFormatter(forJournal));
         root.addHandler(console);
         root.setLevel(Level.WARNING);
-        Logger.getLogger("io.etcdagent").setLevel(level);
-        Logger.getLogger("audit").setLevel(Level.INFO);
+        AGENT_LOGGER.setLevel(level);
+        AUDIT_LOGGER.setLevel(Level.INFO);
     }
 
     @Override
