@@ -69,7 +69,7 @@ final class KeySpaceFuzzTest {
     enum Target {
         DISRUPTION(KEYS.disruption(), Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, NOW)),
         LOCK(KEYS.restartLockQueue() + "1", Samples.disruption("op-1", OperationKind.RESTART, Phase.QUEUE, NOW)),
-        AGENT(KEYS.agents() + "a1", new AgentView("a1", "m1", "h1", "0.1.0", NOW)),
+        AGENT(KEYS.agents() + "a1", new AgentView("a1", "m1", "h1", "0.1.0", NOW, "5e1f")),
         ROLLOUT(KEYS.rollout("r1"), StoredRollouts.sample("r1")),
         CURRENT_ROLLOUT(KEYS.currentRollout(), new CurrentPointer("r1")),
         HIGH_WATER(

@@ -29,6 +29,7 @@ public final class AgentRegistry implements AutoCloseable {
         require("host", FieldRules.isLine(agent.host()));
         require("agentVersion", FieldRules.isLine(agent.agentVersion()));
         require("since", FieldRules.isLine(agent.since()));
+        require("clusterKeyId", FieldRules.isId(agent.clusterKeyId()));
     });
 
     private static final Logger log = LoggerFactory.getLogger(AgentRegistry.class);
