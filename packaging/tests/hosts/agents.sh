@@ -49,7 +49,7 @@ cluster_is_idle() {
         ! grep -q '"state":"running"' <<<"$output" || return 1
     done
     output="lock: $(api "${cluster_hosts[0]}" /v1/lock)"
-    [ "$output" = 'lock: {"queue":[]}' ] || return 1
+    [ "$output" = 'lock: {"queue":[],"next":[]}' ] || return 1
     output="rollout: $(rollout_state "${cluster_hosts[0]}")"
     [[ $output != *running && $output != *paused ]]
 }
