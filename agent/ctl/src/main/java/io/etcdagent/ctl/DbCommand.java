@@ -48,7 +48,7 @@ import picocli.CommandLine.ScopeType;
 
 @Command(
         name = "db",
-        synopsisSubcommandLabel = "prefixes|keys|get|leases|members|meta|check",
+        synopsisSubcommandLabel = "prefixes|keys|get|leases|members|meta|hash|check",
         scope = ScopeType.INHERIT,
         description = {
             "Read or check a database file without etcd",
@@ -87,6 +87,7 @@ final class DbCommand {
                 .addSubcommand(db.new DbLeasesCommand())
                 .addSubcommand(db.new DbMembersCommand())
                 .addSubcommand(db.new DbMetaCommand())
+                .addSubcommand(db.new DbHashCommand())
                 .addSubcommand(db.new DbCheckCommand());
     }
 
@@ -304,6 +305,25 @@ final class DbCommand {
             lines.add("  pages           " + info.pageSize() + " bytes each, high-water mark at "
                     + FileSize.format(info.usedBytes()));
             return lines;
+        }
+    }
+
+    @Command(
+            name = "hash",
+            description = "Print the key-value hash, as in etcdctl endpoint hashkv",
+            footer = "  etcd-agentctl db hash --rev 4711 --file etcd.db")
+    final class DbHashCommand implements Subcommand {
+
+        @Mixin
+        private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            OptionalLong requestedRevision = revision.requested();
+            return read(
+                    ctl,
+                    store -> store.hash(requestedRevision),
+                    (result, corruptions) -> ctl.print(result, hash -> List.of(Long.toString(hash.hash()))));
         }
     }
 

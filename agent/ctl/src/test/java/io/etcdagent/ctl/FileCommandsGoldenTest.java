@@ -61,6 +61,8 @@ final class FileCommandsGoldenTest {
                                 "db members -o json",
                                 "db meta",
                                 "db meta -o json",
+                                "db hash",
+                                "db hash --rev 2 -o json",
                                 "db check",
                                 "db check -o json",
                                 "db get",

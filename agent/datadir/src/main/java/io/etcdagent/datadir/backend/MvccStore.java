@@ -10,19 +10,23 @@ import io.etcdagent.datadir.ProtoMessage;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.wal.LockTable;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -313,6 +317,62 @@ public final class MvccStore {
         walk("members", (key, value) -> members.add(StoredMember.read(key.toStringUtf8(), value)));
         walk("members_removed", (key, value) -> removed.add(key.toStringUtf8()));
         return new Members(members, removed);
+    }
+
+    /**
+     * The hash of the keys up to a revision.
+     *
+     * @param hash an unsigned 32-bit value
+     * @param compacted the revision of the latest compaction, or 0. Hashes are comparable only if it is the same
+     */
+    @Json
+    public record Hash(long hash, long revision, long compacted) {}
+
+    /**
+     * Computes the same hash as etcd's HashKV call: a CRC-32C of the bucket's name and its entries. Of the entries up to
+     * the compact revision, etcd includes only those that are still current at the hashed revision, unless no key exists
+     * at that revision.
+     *
+     * @param requestedRevision the last revision to include, or empty for the latest
+     * @throws IOException if the revision is compacted or in the future
+     */
+    public Hash hash(OptionalLong requestedRevision) throws IOException, CorruptionException {
+        long revision = resolveRevision(requestedRevision);
+        long compacted = readCompaction().revision();
+        Set<ByteString> currentEntries = findCurrentEntries(revision);
+        CRC32C crc = new CRC32C();
+        crc.update("key".getBytes(StandardCharsets.US_ASCII));
+        walk("key", (key, value) -> {
+            long main = mainRevision(key);
+            // Newer versions keep the tombstones of the compact revision in the file, but do not hash them.
+            boolean isCompactedTombstone = main == compacted && key.size() > REVISION_BYTES;
+            boolean isRetained = main > compacted || currentEntries.isEmpty() || currentEntries.contains(key);
+            if (main <= revision && isRetained && !isCompactedTombstone) {
+                crc.update(key.toByteArray());
+                crc.update(value.toByteArray());
+            }
+        });
+        return new Hash(crc.getValue(), revision, compacted);
+    }
+
+    /** Returns the bucket keys of the entries that hold the value of a key at the revision. */
+    private Set<ByteString> findCurrentEntries(long revision) throws IOException, CorruptionException {
+        Map<ByteString, ByteString> entryByName = new HashMap<>();
+        walk("key", (key, value) -> {
+            if (mainRevision(key) > revision) {
+                return;
+            }
+            // etcd indexes a revision bump under the empty name. The bytes are copied, so that no page is retained.
+            ByteString name = isRevisionBump(key, value)
+                    ? ByteString.EMPTY
+                    : ByteString.copyFrom(parseChange(key, value).key().toByteArray());
+            if (key.size() > REVISION_BYTES) {
+                entryByName.remove(name);
+            } else {
+                entryByName.put(name, ByteString.copyFrom(key.toByteArray()));
+            }
+        });
+        return new HashSet<>(entryByName.values());
     }
 
     /** Checks every page and every entry. */

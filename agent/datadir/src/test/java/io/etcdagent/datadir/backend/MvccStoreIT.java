@@ -4,6 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.google.protobuf.ByteString;
+import io.etcd.jetcd.api.DeleteRangeRequest;
 import io.etcd.jetcd.api.KeyValue;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.MvccStore.Change;
@@ -103,6 +105,45 @@ class MvccStoreIT {
             BoltCheck.CheckResult check = read(etcd.databaseFile(), MvccStore::check);
             assertTrue(check.valid(), check::toString);
         }
+    }
+
+    @Test
+    void hash_matchesEtcd() throws Exception {
+        try (EtcdFixture etcd = new EtcdFixture()) {
+            assertHashMatches(etcd, etcd.revision());
+            RandomWrites writes = new RandomWrites(etcd, 11);
+            long firstRevision = writes.put(200);
+            long secondRevision = writes.put(200);
+            assertHashMatches(etcd, firstRevision);
+
+            // The transaction at this revision includes deletions.
+            etcd.compact(firstRevision);
+            assertHashMatches(etcd, secondRevision);
+            assertHashMatches(etcd, writes.put(200));
+
+            ByteString allKeys = ByteString.copyFrom(new byte[1]);
+            long emptyRevision = etcd.kv()
+                    .deleteRange(DeleteRangeRequest.newBuilder()
+                            .setKey(allKeys)
+                            .setRangeEnd(allKeys)
+                            .build())
+                    .getHeader()
+                    .getRevision();
+            assertHashMatches(etcd, emptyRevision);
+            etcd.compact(emptyRevision);
+            assertHashMatches(etcd, etcd.put("a", "b"));
+        }
+    }
+
+    private static void assertHashMatches(EtcdFixture etcd, long revision) throws Exception {
+        Await.until(
+                "all writes are committed",
+                TIMEOUT,
+                () -> read(etcd.databaseFile(), MvccStore::info).revision() == etcd.revision());
+        assertEquals(
+                etcd.hash(revision),
+                read(etcd.databaseFile(), store -> store.hash(OptionalLong.of(revision)))
+                        .hash());
     }
 
     private static void assertOutOfRangeRevisionsFail(EtcdFixture etcd, long firstRevision, long latest) {

@@ -3,6 +3,7 @@ package io.etcdagent.datadir.testing;
 import com.google.protobuf.ByteString;
 import io.etcd.jetcd.api.CompactionRequest;
 import io.etcd.jetcd.api.DefragmentRequest;
+import io.etcd.jetcd.api.HashKVRequest;
 import io.etcd.jetcd.api.KVGrpc;
 import io.etcd.jetcd.api.KeyValue;
 import io.etcd.jetcd.api.LeaseGrantRequest;
@@ -134,6 +135,13 @@ public final class EtcdFixture implements AutoCloseable {
 
     public StatusResponse status() {
         return maintenance().status(StatusRequest.getDefaultInstance());
+    }
+
+    /** Returns etcd's unsigned hash of the keys up to a revision. */
+    public long hash(long revision) {
+        return Integer.toUnsignedLong(maintenance()
+                .hashKV(HashKVRequest.newBuilder().setRevision(revision).build())
+                .getHash());
     }
 
     private MaintenanceGrpc.MaintenanceBlockingStub maintenance() {
