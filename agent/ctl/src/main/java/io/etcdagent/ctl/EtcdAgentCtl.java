@@ -8,7 +8,10 @@ import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.json.Messages;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.UserPrincipal;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
@@ -112,6 +115,17 @@ final class EtcdAgentCtl {
             agent = new AgentClient(agentOptions.transport(defaultSocket), timeout);
         }
         return agent;
+    }
+
+    /** Returns etcd's user, which owns the socket's directory, unless that is root or the current user. */
+    Optional<UserPrincipal> findOtherEtcdUser() throws IOException {
+        Path directory = defaultSocket.resolveSibling(".");
+        if (!Files.exists(directory)) {
+            return Optional.empty();
+        }
+        return Optional.of(Files.getOwner(directory))
+                .filter(owner ->
+                        !List.of("root", System.getProperty("user.name")).contains(owner.getName()));
     }
 
     @FunctionalInterface

@@ -54,7 +54,7 @@ final class SnapshotCommand implements Subcommand {
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
         SnapshotTarget target = target();
-        target.validate();
+        target.validate(ctl.findOtherEtcdUser());
         SavedSnapshot result;
         try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT)) {
             result =

@@ -9,17 +9,22 @@ import io.etcdagent.protocol.SavedSnapshot;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.Download;
-import java.io.FileOutputStream;
 import java.io.IOException;
+import java.io.OutputStream;
 import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.nio.file.attribute.UserPrincipal;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.LongConsumer;
 
 /**
@@ -47,8 +52,13 @@ final class SnapshotTarget {
         this.force = force;
     }
 
-    /** Checks that the file can be created, before a snapshot is requested. */
-    void validate() throws CommandException, IOException {
+    /**
+     * Checks that the file can be created, before a snapshot is requested.
+     *
+     * @param etcdUser etcd's user, unless that is root or the current user. It chooses the content of the snapshot, so it
+     *     must not also be able to choose the directory
+     */
+    void validate(Optional<UserPrincipal> etcdUser) throws CommandException, IOException {
         if (Files.isDirectory(file)) {
             throw usage(file + " is a directory.");
         }
@@ -61,6 +71,11 @@ final class SnapshotTarget {
                     Notice.of("The directory " + directory + " does not exist.")
                             .withNext("To create it", "mkdir " + ShellWords.quote(directory.toString())));
         }
+        Optional<Path> unsafePath = etcdUser.isEmpty() ? Optional.empty() : findRedirectable(directory, etcdUser.get());
+        if (unsafePath.isPresent()) {
+            throw usage("User " + etcdUser.get().getName() + " owns " + unsafePath.get() + " and could redirect "
+                    + directory + " to any directory. Choose another one, such as /var/backups.");
+        }
         if (Files.isSymbolicLink(file)) {
             // The rename would replace the link and leave its target unchanged.
             throw usage(file + " is a symbolic link. Specify its target instead: " + Files.readSymbolicLink(file));
@@ -71,6 +86,28 @@ final class SnapshotTarget {
         if (Files.exists(file) && !force) {
             throw usage(file + " already exists. Add --force to replace it.");
         }
+    }
+
+    /** Returns a directory or symbolic link through which the user can change what an absolute path resolves to. */
+    private static Optional<Path> findRedirectable(Path path, UserPrincipal user) throws IOException {
+        Path parent = Path.of("/");
+        for (Path name : path) {
+            if (Files.getOwner(parent).equals(user)) {
+                return Optional.of(parent);
+            }
+            Path entry = parent.resolve(name);
+            if (Files.isSymbolicLink(entry)) {
+                Optional<Path> unsafePath =
+                        Files.getOwner(entry, LinkOption.NOFOLLOW_LINKS).equals(user)
+                                ? Optional.of(entry)
+                                : findRedirectable(parent.resolve(Files.readSymbolicLink(entry)), user);
+                if (unsafePath.isPresent()) {
+                    return unsafePath;
+                }
+            }
+            parent = entry.toRealPath();
+        }
+        return Optional.empty();
     }
 
     /**
@@ -90,11 +127,8 @@ final class SnapshotTarget {
             throw new IOException("The snapshot needs " + FileSize.format(bytes) + ", but " + directory + " has only "
                     + FileSize.format(freeBytes) + " free.");
         }
-        Path tempFile = Files.createTempFile(
-                directory,
-                "." + file.getFileName() + ".",
-                ".part",
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
+        Path tempFile = directory.resolve("." + file.getFileName() + "."
+                + Long.toUnsignedString(ThreadLocalRandom.current().nextLong()) + ".part");
         InterruptHook interruptHook = new InterruptHook(() -> deleteQuietly(tempFile));
         try {
             String sha256 = write(download, tempFile, progress);
@@ -112,14 +146,19 @@ final class SnapshotTarget {
         SnapshotChecksum checksum = new SnapshotChecksum(download.contentLength() - SnapshotChecksum.BYTES);
         long received = 0;
         byte[] buffer = new byte[BUFFER_SIZE];
-        try (FileOutputStream out = new FileOutputStream(tempFile.toFile())) {
+        // The file is opened only once, because the directory's owner can replace it with a symbolic link.
+        try (FileChannel channel = FileChannel.open(
+                tempFile,
+                Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
+                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
+            OutputStream out = Channels.newOutputStream(channel);
             for (int length = download.read(buffer); length >= 0; length = download.read(buffer)) {
                 out.write(buffer, 0, length);
                 checksum.update(ByteBuffer.wrap(buffer, 0, length));
                 received += length;
                 progress.accept(received);
             }
-            out.getFD().sync();
+            channel.force(true);
         }
         Optional<String> mismatch = checksum.mismatch();
         if (mismatch.isPresent()) {
