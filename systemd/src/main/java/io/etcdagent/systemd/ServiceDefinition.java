@@ -91,6 +91,10 @@ public record ServiceDefinition(
                 lastValue(properties, "NeedDaemonReload").equals("yes"));
     }
 
+    public boolean runsAsRoot() {
+        return List.of("", "root", "0").contains(user);
+    }
+
     private static String lastValue(Map<String, List<String>> properties, String name) {
         List<String> values = properties.getOrDefault(name, List.of(""));
         return values.get(values.size() - 1);

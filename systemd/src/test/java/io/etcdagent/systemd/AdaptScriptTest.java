@@ -26,6 +26,8 @@ class AdaptScriptTest {
     private static final Path SCRIPT =
             Path.of("src/main/units/etcd-agent-adapt").toAbsolutePath();
     private static final String AGENT_DROP_IN = "etc/systemd/system/etcd-agent.service.d/10-etcd.conf";
+    private static final String REHEARSAL_DROP_IN =
+            "etc/systemd/system/etcd-agent-backup@rehearsal.service.d/10-etcd.conf";
     private static final String RESCUE_DROP_IN = "etc/systemd/system/etcd-agent-rescue.service.d/10-etcd.conf";
 
     private static final String POLKIT_RULE = "etc/polkit-1/rules.d/50-etcd-agent.rules";
@@ -56,8 +58,9 @@ class AdaptScriptTest {
     void adapt_debianUnit_writesUserAndPolkitRule() throws Exception {
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(POLKIT_RULE, AGENT_DROP_IN), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, REHEARSAL_DROP_IN, AGENT_DROP_IN), generatedFiles());
         assertTrue(read(AGENT_DROP_IN).contains("\n[Service]\nUser=etcd\n"), read(AGENT_DROP_IN));
+        assertTrue(read(REHEARSAL_DROP_IN).endsWith("\n[Service]\nUser=etcd\n"), read(REHEARSAL_DROP_IN));
         assertTrue(read(POLKIT_RULE).contains("subject.user != \"etcd\""), read(POLKIT_RULE));
         assertTrue(read(POLKIT_RULE).contains("[\"etcd.service\", \"etcd-agent-rescue.timer\"]"), read(POLKIT_RULE));
     }
@@ -120,7 +123,8 @@ class AdaptScriptTest {
 
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(AGENT_DROP_IN), generatedFiles());
+        assertEquals(List.of(REHEARSAL_DROP_IN, AGENT_DROP_IN), generatedFiles());
+        assertTrue(read(REHEARSAL_DROP_IN).endsWith("\nUser=root\nGroup=root\n"), read(REHEARSAL_DROP_IN));
         assertTrue(
                 read(AGENT_DROP_IN).contains("\nUser=root\nGroup=root\n")
                         && read(AGENT_DROP_IN).contains("\nCapabilityBoundingSet=CAP_DAC_READ_SEARCH CAP_SYS_PTRACE\n"),
@@ -147,6 +151,23 @@ class AdaptScriptTest {
         assertTrue(
                 read(AGENT_DROP_IN).endsWith("\nReadWritePaths=-/var/lib/etcd\nReadWritePaths=-/srv/wal-1\n"),
                 read(AGENT_DROP_IN));
+    }
+
+    @Test
+    void adapt_dataPathOfAnotherUser_staysReadOnly() throws Exception {
+        unitProperties.put("User", "nobody");
+        Files.setPosixFilePermissions(root.resolve("etc"), PosixFilePermissions.fromString("rwxr-xr-x"));
+        Files.createSymbolicLink(root.resolve("link"), root.resolve("etc"));
+        stubDataPaths("echo /etc; echo /srv/wal; echo /link; echo /etc/default/..");
+
+        adapt();
+
+        assertEquals(
+                List.of("ReadWritePaths=-/srv/wal"),
+                read(AGENT_DROP_IN)
+                        .lines()
+                        .filter(line -> line.startsWith("ReadWritePaths"))
+                        .toList());
     }
 
     @ParameterizedTest
@@ -179,7 +200,7 @@ class AdaptScriptTest {
 
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(POLKIT_RULE, RESCUE_DROP_IN, AGENT_DROP_IN), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, REHEARSAL_DROP_IN, RESCUE_DROP_IN, AGENT_DROP_IN), generatedFiles());
         assertEquals(
                 List.of(
                         "[Service]",
@@ -193,7 +214,7 @@ class AdaptScriptTest {
         configure("");
         unitProperties.put("Id", "etcd.service");
         adapt();
-        assertEquals(List.of(POLKIT_RULE, AGENT_DROP_IN), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, REHEARSAL_DROP_IN, AGENT_DROP_IN), generatedFiles());
     }
 
     @Test

@@ -14,6 +14,9 @@ import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.systemd.Command;
+import io.etcdagent.systemd.SystemdException;
+import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;
@@ -23,6 +26,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.ToIntFunction;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -44,7 +48,7 @@ public final class Main {
 
               --check-config   Print each setting with its value and source, the discovered etcd
                                configuration, and any problems. Reads /etc/default/etcd-agent.
-                               Run it as the agent's user: sudo -u etcd etcd-agent --check-config
+                               When started by root, the checks run as etcd's user, like the agent.
               --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.
               --data-paths     Print the directories that must be writable for recoveries and backups.
                                Used by etcd-agent-adapt to configure the service's sandbox.
@@ -105,9 +109,10 @@ public final class Main {
                 out.println("etcd-agent " + version());
                 yield 0;
             }
-            case "--check-config" -> main.checkConfig();
-            case "--check-start" -> main.checkStart();
-            case "--data-paths" -> main.printDataPaths();
+            // This check reports what the agent can read, so it gets no files that the agent does not get.
+            case "--check-config" -> main.runCheck(main::checkConfig, /* exportsUnitFiles= */ false);
+            case "--check-start" -> main.runCheck(main::checkStart, /* exportsUnitFiles= */ true);
+            case "--data-paths" -> main.runCheck(main::printDataPaths, /* exportsUnitFiles= */ true);
             default -> main.fail(EXIT_USAGE, "unknown option: " + arguments[0] + "; see: etcd-agent --help");
         };
     }
@@ -134,15 +139,43 @@ public final class Main {
         return 0;
     }
 
-    private int checkConfig() {
-        Optional<ConfigReport> report = loadServiceConfig();
-        if (report.isEmpty()) {
-            return EXIT_USAGE;
+    /**
+     * Runs a check with the settings of the service, overridden by the environment of this process. Root leaves it to a
+     * child process that runs as etcd's user.
+     */
+    private int runCheck(ToIntFunction<ConfigReport> check, boolean exportsUnitFiles) {
+        Path file = platform.defaultsFile();
+        SettingValues values;
+        try {
+            values = SettingValues.of(Map.of())
+                    .overriddenBy(
+                            Files.exists(file) ? EnvironmentFile.read(file, environment) : Map.of(), file.toString())
+                    .overriddenBy(environment, "environment");
+        } catch (IOException e) {
+            return fail(EXIT_USAGE, "cannot read " + file + ": " + e.getMessage());
         }
-        ConfigReport checkedReport = report.get()
-                .withCertificates(Clock.systemUTC())
-                .withFileChecks()
-                .withPreflight(runPreflight(report.get()));
+        Optional<UnitName> unit = ConfigReport.unit(values);
+        Optional<Command.Result> result;
+        try {
+            result = unit.isEmpty() ? Optional.empty() : platform.rerunAsEtcdUser(unit.get(), exportsUnitFiles);
+        } catch (IOException | SystemdException e) {
+            return fail(EXIT_USAGE, "cannot run the check as etcd's user: " + e.getMessage());
+        }
+        if (result.isEmpty()) {
+            return check.applyAsInt(loadConfig(values));
+        }
+        out.print(sanitize(result.get().stdout()));
+        err.print(sanitize(result.get().stderr()));
+        return result.get().exitStatus();
+    }
+
+    private static String sanitize(String output) {
+        return output.replaceAll("[\\p{C}&&[^\\n]]", "?");
+    }
+
+    private int checkConfig(ConfigReport report) {
+        ConfigReport checkedReport =
+                report.withCertificates(Clock.systemUTC()).withFileChecks().withPreflight(runPreflight(report));
         checkedReport.print(out);
         checkedReport.errors().forEach(error -> err.println("etcd-agent: " + error));
         return checkedReport.isValid() ? 0 : EXIT_USAGE;
@@ -152,17 +185,15 @@ public final class Main {
      * Runs the preflight check for the rescue timer. Only {@link #EXIT_UNSAFE_START} blocks the timer, which must
      * still start etcd after any other failure.
      */
-    private int checkStart() {
-        Optional<ConfigReport> report = loadServiceConfig();
-        if (report.isEmpty() || report.get().config().isEmpty()) {
+    private int checkStart(ConfigReport report) {
+        if (report.config().isEmpty()) {
             return EXIT_USAGE;
         }
         OperationStore store = OperationStore.of(
-                new AtomicFile(report.get().config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
-        List<PreflightFinding> unsafeFindings =
-                store.withoutExpectedFindings(runPreflight(report.get())).findings().stream()
-                        .filter(finding -> finding.severity() == PreflightFinding.Severity.UNSAFE)
-                        .toList();
+                new AtomicFile(report.config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
+        List<PreflightFinding> unsafeFindings = store.withoutExpectedFindings(runPreflight(report)).findings().stream()
+                .filter(finding -> finding.severity() == PreflightFinding.Severity.UNSAFE)
+                .toList();
         unsafeFindings.forEach(
                 finding -> out.println("etcd must not be started. " + finding.message() + " " + finding.remedy()));
         return unsafeFindings.isEmpty() ? 0 : EXIT_UNSAFE_START;
@@ -178,47 +209,25 @@ public final class Main {
                 .check(MemberCache.loadView(config.stateDirectory(), platform.time()));
     }
 
-    private int printDataPaths() {
-        Optional<ConfigReport> report = loadServiceConfig();
-        if (report.isEmpty()) {
-            return EXIT_USAGE;
-        }
-        Optional<LocalMember> member = report.get().discoveryResult().member();
+    private int printDataPaths(ConfigReport report) {
+        Optional<LocalMember> member = report.discoveryResult().member();
         if (member.isEmpty()) {
             return fail(EXIT_FAILURE, "cannot determine etcd's data directory; see: etcd-agent --check-config");
         }
         try {
-            String user = report.get().discoveryResult().unitUser().orElse("root");
+            String user = report.discoveryResult().unitUser().orElse("root");
             new DataDirectory(
                             member.get().settings().dataDirectory().value(),
                             member.get().walDirectory())
                     .writablePaths(user)
                     .forEach(out::println);
             // The state directory is always writable.
-            report.get()
-                    .config()
+            report.config()
                     .filter(config -> !config.backups().directory().startsWith(config.stateDirectory()))
                     .ifPresent(config -> out.println(config.backups().directory()));
             return 0;
         } catch (IOException e) {
             return fail(EXIT_FAILURE, "cannot read etcd's data directories: " + e);
-        }
-    }
-
-    /**
-     * Loads the settings of the service, overridden by the environment of this process. Prints an error and returns
-     * empty if they cannot be read.
-     */
-    private Optional<ConfigReport> loadServiceConfig() {
-        Path file = platform.defaultsFile();
-        try {
-            Map<String, String> serviceEnvironment = Files.exists(file) ? EnvironmentFile.read(file) : Map.of();
-            return Optional.of(loadConfig(SettingValues.of(Map.of())
-                    .overriddenBy(serviceEnvironment, file.toString())
-                    .overriddenBy(environment, "environment")));
-        } catch (IOException e) {
-            fail(EXIT_USAGE, "cannot read " + file + ": " + e.getMessage());
-            return Optional.empty();
         }
     }
 

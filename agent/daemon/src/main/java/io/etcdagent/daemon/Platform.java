@@ -13,6 +13,7 @@ import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.rollout.ClusterKey;
 import io.etcdagent.daemon.rollout.Rollouts;
+import io.etcdagent.daemon.storage.ReadAccess;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.supervision.SystemdNotifier;
 import io.etcdagent.daemon.supervision.Watchdog;
@@ -25,12 +26,17 @@ import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.daemon.unit.SystemdHooks;
 import io.etcdagent.daemon.unit.SystemdUnit;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.systemd.Command;
+import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.Systemctl;
+import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
@@ -57,13 +63,48 @@ public class Platform {
         return discovery().discover(unit);
     }
 
-    /** Reads the command and settings of the unit's next start. */
+    /** Reads the command and settings of the unit's next start. The caller may run its program. */
     protected NextStart readNextStart(UnitName unit) throws UnitException {
-        return discovery().readNextStart(unit);
+        NextStart nextStart = discovery().readNextStart(unit);
+        // The unit's user may have changed since etcd-agent-adapt ran, and may be able to replace the program.
+        if (nextStart.user().isPresent() && isRoot()) {
+            throw new UnitException("the agent runs as root, but " + unit + " runs as "
+                    + nextStart.user().get()
+                    + ". Run '/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'");
+        }
+        return nextStart;
+    }
+
+    /**
+     * Repeats the current command as etcd's user if this process runs as root and etcd does not. Otherwise returns
+     * empty.
+     *
+     * @param exportsUnitFiles whether the command also gets the unit's environment files that only root can read
+     */
+    Optional<Command.Result> rerunAsEtcdUser(UnitName unit, boolean exportsUnitFiles)
+            throws IOException, SystemdException {
+        if (!isRoot()) {
+            return Optional.empty();
+        }
+        ServiceDefinition service = ServiceDefinition.read(new Systemctl(SYSTEMCTL_TIMEOUT), unit);
+        List<Path> files = new ArrayList<>(List.of(defaultsFile()));
+        if (exportsUnitFiles) {
+            service.environmentFiles().forEach(entry -> files.add(Path.of(entry.path())));
+        }
+        return UnprivilegedCheck.run(service, System.getenv(), files);
+    }
+
+    /** Assumes root if the user is unknown. */
+    private static boolean isRoot() {
+        try {
+            return ReadAccess.effectiveUid() == 0;
+        } catch (IOException e) {
+            return true;
+        }
     }
 
     private static EtcdDiscovery discovery() {
-        return new EtcdDiscovery(new Systemctl(SYSTEMCTL_TIMEOUT), Path.of("/proc"));
+        return new EtcdDiscovery(new Systemctl(SYSTEMCTL_TIMEOUT), Path.of("/proc"), System.getenv());
     }
 
     /**

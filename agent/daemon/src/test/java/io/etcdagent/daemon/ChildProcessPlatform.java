@@ -22,6 +22,7 @@ import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.AgentProgram;
 import java.io.IOException;
@@ -30,6 +31,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -73,6 +75,11 @@ class ChildProcessPlatform extends Platform {
     @Override
     protected NextStart readNextStart(UnitName unit) throws UnitException {
         return ChildProcessDiscovery.nextStart(binary, environmentFile, stateDirectory);
+    }
+
+    @Override
+    Optional<Command.Result> rerunAsEtcdUser(UnitName unit, boolean exportsUnitFiles) {
+        return Optional.empty();
     }
 
     @Override

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.UnitName;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -15,6 +16,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -33,6 +35,11 @@ class MainTest {
         }
 
         @Override
+        Optional<Command.Result> rerunAsEtcdUser(UnitName unit, boolean exportsUnitFiles) {
+            return childResult;
+        }
+
+        @Override
         protected EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
             return EtcdDiscovery.DiscoveryResult.unknown(
                     List.of(ConfigProblem.blocking("etcd not found", "Install it")));
@@ -41,6 +48,8 @@ class MainTest {
 
     @TempDir
     private Path directory;
+
+    private Optional<Command.Result> childResult = Optional.empty();
 
     private record RunResult(int status, List<String> out, List<String> err) {}
 
@@ -110,6 +119,14 @@ class MainTest {
         assertTrue(hasLine(result.out(), "ETCD_AGENT_UNIT +etcd.service +default"), result.toString());
         assertTrue(hasLine(result.out(), "PROBLEM  etcd not found. Install it"), result.toString());
         assertEquals(2, result.status());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"--check-config", "--check-start", "--data-paths"})
+    void check_rerunAsEtcdUser_relaysStatusAndSanitizedOutput(String option) throws Exception {
+        childResult = Optional.of(new Command.Result(3, "a\u001b[2J\nb\r\0c\n", "\u009bd\n"));
+
+        assertEquals(new RunResult(3, List.of("a?[2J", "b??c"), List.of("?d")), run(Map.of(), option));
     }
 
     /** etcd-agent-adapt relies on the exit status to decide whether the output is a list of paths. */

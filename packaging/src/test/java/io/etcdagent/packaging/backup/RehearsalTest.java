@@ -11,6 +11,8 @@ import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Tests the restore rehearsal hook on a backup of a cluster with authentication enabled, using stubs for etcd's
@@ -18,19 +20,19 @@ import org.junit.jupiter.api.io.TempDir;
  */
 class RehearsalTest {
 
-    private static final String ETCDUTL_WITH_HASHKV =
-            "case $1 in --help) echo hashkv ;; hashkv) echo '777, 5, -1' ;; esac";
+    private static final String BACKUP = "etcd-20261123T030000Z-r5.db";
 
     @TempDir
     Path directory;
 
-    private String runRehearsal(String etcdutl, String clusterHash) throws IOException {
+    private String runRehearsal(String request) throws IOException {
         Commands.writeScript(directory.resolve("etcd"), "exec sleep 60");
         Commands.writeScript(directory.resolve("etcdctl"), "echo 'Error: etcdserver: user name is empty' >&2; exit 1");
-        Commands.writeScript(directory.resolve("etcdutl"), etcdutl);
+        Commands.writeScript(directory.resolve("etcdutl"), ":");
+        Commands.writeScript(directory.resolve("etcd-agentctl"), "echo 777");
         Commands.writeScript(directory.resolve("df"), "echo 900000 1000000");
-        Files.writeString(directory.resolve("b.db"), "backup");
-        Files.writeString(directory.resolve("rehearsal"), "b.db 5 " + clusterHash + "\n");
+        Files.writeString(directory.resolve(BACKUP), "backup");
+        Files.writeString(directory.resolve("rehearsal"), request + "\n");
         return Commands.run(List.of(
                 "env",
                 "PATH=" + directory + ":/usr/bin:/bin",
@@ -41,15 +43,17 @@ class RehearsalTest {
     }
 
     @Test
-    void rehearsal_authWithoutHashkv_reportsHashNotCompared() throws IOException {
-        String output = runRehearsal(":", "12345");
+    void rehearsal_hashMatches_isRecordedAsDone() throws IOException {
+        runRehearsal(BACKUP + " 5 777");
 
-        assertTrue(output.contains("not compared"), output);
+        assertTrue(Files.exists(directory.resolve("done")));
     }
 
-    @Test
-    void rehearsal_authWithHashkv_comparesFileHash() throws IOException {
-        assertFalse(runRehearsal(ETCDUTL_WITH_HASHKV, "777").contains("not compared"));
-        assertThrows(IllegalStateException.class, () -> runRehearsal(ETCDUTL_WITH_HASHKV, "12345"));
+    @ParameterizedTest
+    @ValueSource(strings = {BACKUP + " 5 12345", BACKUP + " 5", BACKUP + " --help 777", "./" + BACKUP + " 5 777"})
+    void rehearsal_wrongHashOrInvalidRequest_fails(String request) {
+        assertThrows(IllegalStateException.class, () -> runRehearsal(request));
+
+        assertFalse(Files.exists(directory.resolve("done")));
     }
 }

@@ -55,14 +55,19 @@ public record ConfigReport(
      */
     public static ConfigReport of(
             SettingValues explicitValues, Function<UnitName, EtcdDiscovery.DiscoveryResult> discovery) {
-        ConfigParser parser = new ConfigParser(explicitValues);
-        UnitName unit = parser.unit();
         EtcdDiscovery.DiscoveryResult discoveryResult =
-                parser.errors().isEmpty() ? discovery.apply(unit) : EtcdDiscovery.DiscoveryResult.unknown(List.of());
+                unit(explicitValues).map(discovery).orElseGet(() -> EtcdDiscovery.DiscoveryResult.unknown(List.of()));
         SettingValues values = explicitValues.withMember(discoveryResult.member());
-        parser = new ConfigParser(values);
+        ConfigParser parser = new ConfigParser(values);
         Optional<AgentConfig> config = parser.parseConfig();
         return new ConfigReport(values, parser.errors(), config, discoveryResult, discoveryResult.problems());
+    }
+
+    /** Returns the etcd unit, or empty if its name is invalid. */
+    public static Optional<UnitName> unit(SettingValues values) {
+        ConfigParser parser = new ConfigParser(values);
+        UnitName unit = parser.unit();
+        return parser.errors().isEmpty() ? Optional.of(unit) : Optional.empty();
     }
 
     /** Checks the certificates, and returns a copy with their problems added. */
@@ -158,7 +163,7 @@ public record ConfigReport(
                 .map(user -> ConfigProblem.warning(
                         "This check runs as " + currentUser() + ", but the agent runs as " + user
                                 + ", so file permissions may differ",
-                        "Run: sudo -u " + user + " etcd-agent --check-config"));
+                        "Run: sudo etcd-agent --check-config"));
         List<ConfigProblem> allProblems = Stream.of(problems.stream(), fileProblems, userMismatch)
                 .flatMap(stream -> stream)
                 .toList();

@@ -24,7 +24,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Stream;
 
 /**
@@ -35,15 +34,18 @@ public final class EtcdDiscovery {
 
     private final Systemctl systemctl;
     private final Path proc;
+    private final Map<String, String> processEnvironment;
 
     /**
      * Creates the discovery.
      *
      * @param proc the mount point of procfs, normally {@code /proc}
+     * @param processEnvironment the environment of this process, see {@link EnvironmentFile#read(Path, Map)}
      */
-    public EtcdDiscovery(Systemctl systemctl, Path proc) {
+    public EtcdDiscovery(Systemctl systemctl, Path proc, Map<String, String> processEnvironment) {
         this.systemctl = systemctl;
         this.proc = proc;
+        this.processEnvironment = processEnvironment;
     }
 
     /**
@@ -121,7 +123,7 @@ public final class EtcdDiscovery {
                 settings(command, directory, file),
                 file,
                 process.map(running -> settings(unit.value(), running, directory, new ArrayList<>())),
-                launcher(service),
+                service.runsAsRoot() ? Optional.empty() : Optional.of(service.user()),
                 service.reloadNeeded() && !isReloadNeededGlobally(),
                 errors,
                 unreadableFiles);
@@ -134,24 +136,6 @@ public final class EtcdDiscovery {
     private boolean isReloadNeededGlobally() throws UnitException {
         return SystemdUnit.readDefinition(systemctl, new UnitName("systemd-journald.service"))
                 .reloadNeeded();
-    }
-
-    /**
-     * Returns the prefix that switches from root to the unit's user. The program may be writable by that user, so it
-     * must not run as root. Root could also read files that etcd cannot.
-     */
-    private static List<String> launcher(ServiceDefinition service) {
-        if (!"root".equals(System.getProperty("user.name"))
-                || Set.of("", "root", "0").contains(service.user())) {
-            return List.of();
-        }
-        List<String> command = new ArrayList<>(List.of("/sbin/runuser", "-u", service.user()));
-        if (!service.group().isEmpty()) {
-            command.addAll(List.of("-g", service.group()));
-        }
-        service.supplementaryGroups().forEach(group -> command.addAll(List.of("-G", group)));
-        command.add("--");
-        return command;
     }
 
     private static Path workingDirectory(ServiceDefinition service) {
@@ -168,7 +152,7 @@ public final class EtcdDiscovery {
      * @param missingFiles receives a problem for each required file that does not exist
      * @param problems receives a problem for each unreadable file
      */
-    private static EtcdCommand buildCommand(
+    private EtcdCommand buildCommand(
             ServiceDefinition service, List<ConfigProblem> missingFiles, List<ConfigProblem> problems) {
 
         Map<String, SourcedValue<String>> environment =
@@ -177,7 +161,7 @@ public final class EtcdDiscovery {
             for (Path file : resolveFiles(entry, problems)) {
 
                 try {
-                    putVariables(environment, file, EnvironmentFile.read(file));
+                    putVariables(environment, file, EnvironmentFile.read(file, processEnvironment));
                 } catch (NoSuchFileException e) {
                     if (!entry.optional()) {
                         missingFiles.add(ConfigProblem.blocking(

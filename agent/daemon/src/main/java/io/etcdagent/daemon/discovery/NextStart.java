@@ -14,7 +14,7 @@ import java.util.Optional;
  * @param command the command line of etcd, or of a wrapper whose effect is unknown
  * @param configFile empty if etcd has none or it is unreadable
  * @param runningSettings the settings of the running process; empty if there is none or it is not visible
- * @param launcher the command prefix that switches to the unit's user; empty if no switch is needed
+ * @param user the user that the unit runs as; empty for root
  * @param reloadNeeded whether the unit's files have changed since systemd loaded them
  * @param errors the problems that will prevent the start, such as a missing environment file
  * @param unreadableFiles the settings files that systemd can read but the agent cannot
@@ -25,7 +25,7 @@ public record NextStart(
         EtcdSettings settings,
         Optional<ConfigFile> configFile,
         Optional<EtcdSettings> runningSettings,
-        List<String> launcher,
+        Optional<String> user,
         boolean reloadNeeded,
         List<ConfigProblem> errors,
         List<ConfigProblem> unreadableFiles) {

@@ -186,7 +186,11 @@ public final class UnixListener implements AutoCloseable {
         try {
             GroupPrincipal group =
                     path.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByGroupName(GROUP);
-            Files.getFileAttributeView(tempPath, PosixFileAttributeView.class).setGroup(group);
+            PosixFileAttributeView view = Files.getFileAttributeView(tempPath, PosixFileAttributeView.class);
+            // In the service, the socket inherits the group from its directory, and the sandbox denies chown(2).
+            if (!view.readAttributes().group().equals(group)) {
+                view.setGroup(group);
+            }
         } catch (UserPrincipalNotFoundException e) {
             log.debug("Group {} does not exist", GROUP);
         } catch (IOException e) {

@@ -14,7 +14,6 @@ import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -121,18 +120,6 @@ final class EtcdValidator {
     }
 
     private List<PreflightFinding> validateFile(NextStart nextStart, Path program, ConfigFile file) throws IOException {
-        boolean switchesUser = !nextStart.launcher().isEmpty();
-        // etcd's user can influence the path, so make sure that it can read the file. Otherwise the temporary copy
-        // would expose a file that only root can read.
-        if (switchesUser
-                && !run(nextStart, Path.of("/bin/cat"), List.of(file.path().toString()), Map.of())
-                        .stdout()
-                        .equals(file.text())) {
-            return List.of(new PreflightFinding(
-                    Kind.SETTINGS_REJECTED,
-                    "etcd's user cannot read " + file.path() + ".",
-                    "Correct its owner or mode"));
-        }
         Map<String, String> overrides = overrides(nextStart.settings());
         Set<String> replacedKeys = new HashSet<>(REMOVED_SETTINGS);
         replacedKeys.addAll(overrides.keySet());
@@ -143,7 +130,7 @@ final class EtcdValidator {
                 .collect(Collectors.joining());
         Path copy;
         try {
-            copy = writeTemporary(file.rewrite(replacedKeys, overridesYaml), switchesUser ? "rw-r--r--" : "rw-------");
+            copy = writeTemporary(file.rewrite(replacedKeys, overridesYaml));
         } catch (IOException e) {
             // A full disk is a common reason for a restart and must not block it.
             return List.of(new PreflightFinding(
@@ -171,11 +158,10 @@ final class EtcdValidator {
         return findings;
     }
 
-    private static Path writeTemporary(String content, String permissions) throws IOException {
+    private static Path writeTemporary(String content) throws IOException {
         Path file = Files.createTempFile("etcd-agent-preflight", ".yml");
         try {
-            return Files.setPosixFilePermissions(
-                    Files.writeString(file, content), PosixFilePermissions.fromString(permissions));
+            return Files.writeString(file, content);
         } catch (IOException e) {
             Files.deleteIfExists(file);
             throw e;
@@ -296,7 +282,7 @@ final class EtcdValidator {
 
     private Command.Result run(NextStart nextStart, Path program, List<String> arguments, Map<String, String> variables)
             throws IOException {
-        List<String> command = new ArrayList<>(nextStart.launcher());
+        List<String> command = new ArrayList<>();
         command.add(program.toString());
         command.addAll(arguments);
         return launcher.run(new Command(

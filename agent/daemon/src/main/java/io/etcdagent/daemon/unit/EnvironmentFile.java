@@ -2,11 +2,13 @@ package io.etcdagent.daemon.unit;
 
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
+import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
@@ -44,6 +46,55 @@ public final class EnvironmentFile {
         } catch (CharacterCodingException e) {
             throw new IOException(file + " is not UTF-8", e);
         }
+    }
+
+    /**
+     * Like {@link #read(Path)}, but if access is denied, uses the variables that a parent process has {@linkplain
+     * #export exported}.
+     *
+     * @param environment the environment of this process
+     */
+    public static Map<String, String> read(Path file, Map<String, String> environment) throws IOException {
+        try {
+            return read(file);
+        } catch (AccessDeniedException e) {
+            String prefix = exportPrefix(file);
+            if (!environment.containsKey(prefix)) {
+                throw e;
+            }
+            Map<String, String> variables = new LinkedHashMap<>();
+            environment.forEach((name, value) -> {
+                if (name.startsWith(prefix) && !name.equals(prefix)) {
+                    variables.put(name.substring(prefix.length()), value);
+                }
+            });
+            return variables;
+        }
+    }
+
+    /**
+     * Returns the file's variables for the environment of a less privileged child process, under names that have no
+     * effect on it. Returns nothing if the file is unreadable, or if a user other than root could replace it.
+     */
+    public static Map<String, String> export(Path file) {
+        try {
+            for (Path path = file; path != null; path = path.getParent()) {
+                if (HookDirectory.checkPermissions(path, Set.of(0)).isPresent()) {
+                    return Map.of();
+                }
+            }
+            String prefix = exportPrefix(file);
+            Map<String, String> exported = new LinkedHashMap<>(Map.of(prefix, ""));
+            read(file).forEach((name, value) -> exported.put(prefix + name, value.replace("\0", "")));
+            return exported;
+        } catch (IOException e) {
+            // The child reports the error when it reads the file.
+            return Map.of();
+        }
+    }
+
+    private static String exportPrefix(Path file) {
+        return file.toString().replace('=', '_') + ':';
     }
 
     private Map<String, String> parse() throws IOException {

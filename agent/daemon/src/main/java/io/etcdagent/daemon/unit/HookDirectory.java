@@ -6,6 +6,7 @@ import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -34,17 +35,12 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
         }
         Path file = directory.resolve(name);
         try {
-            Optional<String> permissionError = checkPermissions(directory);
-            if (permissionError.isPresent()) {
-                return permissionError;
-            }
-            // Reject symlinks, because the permissions of the target's parent directories are not checked.
-            if (Files.isSymbolicLink(file)) {
-                return Optional.of(file + " is a symbolic link. Replace it with a regular file");
-            }
-            permissionError = checkPermissions(file);
-            if (permissionError.isPresent()) {
-                return permissionError;
+            // Whoever can write to the parent can replace the directory.
+            for (Path path : List.of(directory.resolveSibling(""), directory, file)) {
+                Optional<String> permissionError = checkPermissions(path, allowedOwners);
+                if (permissionError.isPresent()) {
+                    return permissionError;
+                }
             }
             return Files.isRegularFile(file) && (mode(file) & EXECUTABLE) != 0
                     ? Optional.empty()
@@ -59,7 +55,13 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
         }
     }
 
-    private Optional<String> checkPermissions(Path path) throws IOException {
+    /** Returns why users other than the given ones may be able to modify the path, or empty if they cannot. */
+    static Optional<String> checkPermissions(Path path, Set<Integer> allowedOwners) throws IOException {
+        // The permissions of the target's parent directories are not checked.
+        if (Files.isSymbolicLink(path)) {
+            return Optional.of(path + " is a symbolic link. Replace it with "
+                    + (Files.isDirectory(path) ? "a directory" : "a regular file"));
+        }
         Object owner = Files.getAttribute(path, "unix:uid");
         if (!allowedOwners.contains(owner)) {
             return Optional.of(path + " is owned by UID " + owner

@@ -49,7 +49,7 @@ public final class ChildProcessDiscovery {
                 EtcdDiscovery.settings(command, workingDirectory, configFile),
                 configFile,
                 Optional.empty(),
-                List.of(),
+                Optional.empty(),
                 false,
                 errors,
                 List.of());

@@ -16,6 +16,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -32,7 +33,7 @@ class EtcdDiscoveryTest {
 
     private EtcdDiscovery discovery(Path proc) {
         Systemctl systemctl = new Systemctl(directory.resolve("systemctl").toString(), Duration.ofSeconds(30));
-        return new EtcdDiscovery(systemctl, proc);
+        return new EtcdDiscovery(systemctl, proc, Map.of());
     }
 
     private DiscoveryResult discover() {

@@ -142,8 +142,8 @@ final class HostPreflightIT {
             Path systemctl = Commands.writeScript(
                     directory.resolve("systemctl"),
                     "cd '" + directory + "'; case $* in *etcd.service*) cat show ;; *) cat show-other ;; esac");
-            EtcdDiscovery discovery =
-                    new EtcdDiscovery(new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"));
+            EtcdDiscovery discovery = new EtcdDiscovery(
+                    new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"), Map.of());
             preflight = new HostPreflight(
                     () -> discovery.readNextStart(new UnitName("etcd.service")),
                     directory,

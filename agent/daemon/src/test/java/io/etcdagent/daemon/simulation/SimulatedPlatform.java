@@ -138,7 +138,7 @@ final class SimulatedPlatform extends Platform {
                 next.settings(),
                 Optional.empty(),
                 host.unit().runningSettings().map(running -> definition(running).settings()),
-                List.of(),
+                Optional.empty(),
                 false,
                 List.of(),
                 List.of());

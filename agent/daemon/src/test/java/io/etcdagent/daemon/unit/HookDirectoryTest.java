@@ -57,8 +57,9 @@ class HookDirectoryTest {
         assertBlocked("Hook not found: " + scripts.directory().resolve("upgrade"), "upgrade");
 
         Path missing = directory.resolve("missing");
-        String blocker =
-                new HookDirectory(missing, Set.of(0)).blocker("upgrade").orElse("none");
+        String blocker = new HookDirectory(missing, Set.of(currentUid()))
+                .blocker("upgrade")
+                .orElse("none");
         assertTrue(blocker.contains("Hook not found: " + missing.resolve("upgrade")), blocker);
     }
 
@@ -78,6 +79,17 @@ class HookDirectoryTest {
         assertTrue(wrongOwner.orElse("none").contains("is owned by UID " + currentUid()), wrongOwner::toString);
         scripts.chmod(upgrade, "rw-r--r--");
         assertBlocked("chmod 755", "upgrade");
+    }
+
+    @Test
+    void blocker_replaceableDirectory_isRejected() throws Exception {
+        scripts.add("upgrade", "");
+        Path link = Files.createSymbolicLink(directory.resolve("link"), scripts.directory());
+        assertTrue(
+                new HookDirectory(link, Set.of(currentUid())).blocker("upgrade").isPresent());
+
+        scripts.chmod(directory, "rwxrwx---");
+        assertBlocked("chmod go-w " + directory + "'", "upgrade");
     }
 
     @Test
