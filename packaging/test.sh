@@ -17,8 +17,8 @@ the native binary has to be rebuilt.
 
   --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
-               unit layout, power cuts and membership changes; regression tests for issues reported by operators;
-               concurrent and interrupted quickstarts. Takes more than an hour.
+               unit layout, power cuts, membership changes and privilege boundaries; regression tests for issues reported
+               by operators; concurrent and interrupted quickstarts. Takes more than an hour.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. The fault matrix, the
                quickstart and the host tests use the output of the jobs "build" and "packages", so rerun those first
                after a change. Arguments select part of a job, for example:
@@ -57,6 +57,7 @@ all     hosts  all-debian      30  root,packages,fetch
 always  hosts  kubespray        7  root,packages,fetch
 all     any    faults          26  build,fetch
 all     any    membership-3.7  10  root,packages,fetch
+all     any    security        10  root,packages,fetch
 all     any    regressions      9  root,packages,fetch
 all     any    five-hosts      10  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
@@ -141,6 +142,7 @@ job_etcd-3.3() { run_host_tests_with 3.3 rolling_restart_under_load; }
 job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
 job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
 job_power-cuts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
+job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
 job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
 job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }
 
@@ -307,7 +309,7 @@ main() {
     esac
     [ $# = 0 ] || { usage >&2; exit 2; }
     require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck
-    ! can_create_hosts || require ip debootstrap systemd-nspawn
+    ! can_create_hosts || require ip debootstrap systemd-nspawn rsync
     rm -rf "$out"
     mkdir -p "$tree" || die "cannot write to $out"
     copy_source

@@ -19,11 +19,12 @@ By default, runs the short scenarios in scenarios.sh (about 5 minutes). With the
 layout-dependent scenarios, even with --all (about 3 minutes). The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
-  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership or power_cuts; needs the Debian layout
+  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts or security; needs the
+                   Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
-  --hosts N        number of hosts, from 3 to 5, or 1 for the suite membership; the default is 3
+  --hosts N        number of hosts, from 3 to 5, or 1 for the suites membership and security; the default is 3
   --limit MINUTES  timeout of the whole run; scenarios not run by then fail; the default is 40
   --list           only print the names of the scenarios
 
@@ -40,6 +41,7 @@ all_scenarios() {
     scenarios_in long.sh
     scenarios_in layouts.sh
     scenarios_in power_cuts.sh
+    scenarios_in security.sh
     scenarios_in membership.sh
     scenarios_in scenarios.sh | tail -n 1
 }
@@ -133,7 +135,7 @@ main() {
             *) declare -F "scenario_$1" >/dev/null || die "unknown scenario $1; see --list"; names+=("$1"); shift ;;
         esac
     done
-    [[ $count = [13-5] && $layout = @(debian|kubespray) && $suite = ?(layouts|membership|power_cuts) ]] || { usage >&2; exit 2; }
+    [[ $count = [13-5] && $layout = @(debian|kubespray) && $suite = ?(layouts|membership|power_cuts|security) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     setup_cluster "$version" "$layout" "$count"

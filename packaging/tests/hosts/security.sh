@@ -1,0 +1,212 @@
+# shellcheck shell=bash
+# Host scenarios in which etcd's user or an observer tries to gain privileges; see SECURITY.md. Sourced after
+# scenarios.sh, whose conventions apply. They need only host1.
+# shellcheck disable=SC2016,SC2034,SC2154 # variables expand on the test host, or are shared with test.sh
+
+secret=s3cret-of-root
+
+as_root() { on_host host1 "$@" </dev/null; }
+as_observer() { as_root setpriv --reuid nobody --regid nogroup --groups etcd-agent "$@"; }
+
+# write_root_file PATH MODE LINE…: writes a file that root owns.
+write_root_file() { printf '%s\n' "${@:3}" | install -m "$2" /dev/stdin "$(host_root host1)$1"; }
+
+output_lacks() { ! grep -qF -- "$1" <<<"$output" || fail "the output contains '$1': $output"; }
+
+# etcd's user may restart the unit, so it must not be able to influence the commands that the unit runs as root.
+scenario_root_command_in_etcd_unit() {
+    local file
+    expected_down=(host1)
+    write_root_file /usr/local/bin/prestart 0755 '#!/bin/sh' 'touch /run/prestart-ran'
+    assert add_drop_in host1 etcd.service '[Service]' ExecStartPre=+/usr/local/bin/prestart &&
+        assert as_etcd sh -c 'cd /var/lib/etcd && printf "#!/bin/sh\n: >/run/escalated\n" >touch && chmod +x touch' || return 1
+    for file in $(as_root systemctl show -P EnvironmentFiles etcd | cut -d ' ' -f 1); do
+        as_etcd sh -c 'mkdir -p "${1%/*}" && echo PATH=/var/lib/etcd >>"$1"' sh "$file"
+    done
+    as_etcd systemctl set-environment PATH=/var/lib/etcd
+    as_etcd systemctl set-property etcd Environment=PATH=/var/lib/etcd
+    assert as_etcd systemctl restart etcd &&
+        assert as_root test ! -e /run/escalated && assert as_root rm /run/prestart-ran /var/lib/etcd/touch && remove_drop_ins host1 etcd.service
+}
+
+scenario_checks_run_as_etcd_user() {
+    local config=/var/lib/etcd/etcd.yml
+    expected_down=(host1)
+    write_root_file /root/secret.yml 0600 "name: $secret"
+    assert as_root systemctl stop etcd &&
+        assert add_drop_in host1 etcd.service '[Service]' ExecStart= "ExecStart=/usr/bin/etcd --config-file $config" &&
+        assert as_etcd ln -s /root/secret.yml "$config" &&
+        assert exits_with 2 as_root etcd-agent --check-config && assert output_lacks "$secret" || return 1
+
+    assert as_etcd sh -c 'rm "$1" && printf "%s\n" "$2" "data-dir: /etc" >"$1"' sh "$config" 'name: "a\e[2Jb"' &&
+        assert exits_with 2 as_root etcd-agent --check-config && assert output_contains '[2Jb' && assert output_lacks $'\e' &&
+        assert exits_with 0 as_root /usr/lib/etcd-agent/etcd-agent-adapt &&
+        assert exits_with 0 as_root systemctl show -P ReadWritePaths etcd-agent && assert output_lacks -/etc || return 1
+
+    assert as_root rm "$config" && remove_drop_ins host1 etcd.service &&
+        assert exits_with 0 as_root /usr/lib/etcd-agent/etcd-agent-adapt && assert exits_with 0 as_root etcd-agent --check-start || return 1
+
+    # The rescue timer must still see a setting that only root can read.
+    write_root_file /etc/etcd-private.env 0600 ETCD_FORCE_NEW_CLUSTER=true
+    assert add_drop_in host1 etcd.service '[Service]' EnvironmentFile=/etc/etcd-private.env &&
+        assert exits_with 3 as_root etcd-agent --check-start && assert output_contains ETCD_FORCE_NEW_CLUSTER &&
+        remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd
+}
+
+# A copy of perl stands in for an etcd binary that etcd's user has replaced.
+scenario_replaced_binary_cannot_reach_root() {
+    write_root_file /usr/local/probe.pl 0644 'open(my $result, ">", "/var/lib/etcd/probe-$>");' \
+        'print $result open(my $terminal, "+<", "/dev/tty") ? "terminal" : "detached";'
+    assert as_etcd cp /usr/bin/perl /var/lib/etcd/etcd &&
+        assert add_drop_in host1 etcd.service '[Service]' ExecStart= 'ExecStart=/var/lib/etcd/etcd /usr/local/probe.pl' &&
+        assert as_root systemctl stop etcd-agent || return 1
+    run_in_terminal nsenter -t "$(host_init_pid host1)" -a /usr/sbin/etcd-agent --check-config
+    assert as_root test ! -e /var/lib/etcd/probe-0 && assert exits_with 0 as_root sh -c 'cat /var/lib/etcd/probe-*' && assert output_contains detached &&
+        assert as_root sh -c 'rm /var/lib/etcd/etcd /var/lib/etcd/probe-*' && remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd-agent
+}
+
+run_in_terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$@" </dev/null >/dev/null; }
+
+scenario_snapshot_cannot_be_redirected() {
+    write_root_file /root/victim 0600 "$secret"
+    # Replaces each new temporary file with a link, until root creates the file "stop". The system calls are inotify_init
+    # and inotify_add_watch. The high priority wins the race on a busy machine.
+    run_in_background as_root nice -n -20 setpriv --reuid etcd --regid etcd --clear-groups perl -e 'chdir "/var/lib/etcd";
+        open(my $events, "<&=", syscall(253)) or die $!;
+        syscall(254, fileno $events, my $directory = ".", 0x100);
+        until (-e "stop") { symlink "/root/victim", "link"; sysread $events, $_, 4096; rename "link", $1 if /(\.snapshot[\w.]+part)/ }'
+    assert await 30 as_root test -L /var/lib/etcd/link || return 1
+    for _ in 1 2 3; do ctl host1 snapshot /var/lib/etcd/snapshot.db >/dev/null 2>&1 && as_root rm /var/lib/etcd/snapshot.db; done
+    assert as_root touch /var/lib/etcd/stop && wait_for_background && assert as_root grep -qx "$secret" /root/victim &&
+        assert as_etcd ln -s /root /var/lib/etcd/snapshots && assert as_root ln -s /var/lib/etcd/snapshots /srv/snapshots &&
+        assert exits_with 2 ctl host1 snapshot --force /var/lib/etcd/snapshots/victim && assert exits_with 2 ctl host1 snapshot --force /srv/snapshots/victim &&
+        assert exits_with 0 ctl host1 snapshot --force /var/lib/etcd/snapshot.db &&
+        assert as_root sh -c 'cd /var/lib/etcd && rm -f stop link snapshots snapshot.db /srv/snapshots'
+}
+
+scenario_hook_units_check_owner() {
+    local type directory
+    for type in hook backup; do
+        directory=/etc/etcd-agent/${type/hook/hooks}.d
+        write_root_file "$directory/marker" 0755 '#!/bin/sh' 'touch /run/hook-ran'
+        assert hook_runs "$type@marker" && assert as_root mv "$directory/marker" "$directory/marker.dpkg-old" &&
+            assert hook_is_refused "$type@marker.dpkg-old" && assert as_root ln -s marker.dpkg-old "$directory/marker" &&
+            assert hook_is_refused "$type@marker" && assert as_root mv "$directory/marker.dpkg-old" "$directory/marker" &&
+            assert refused_while_owned "$type@marker" "$directory/marker" && assert refused_while_owned "$type@marker" "$directory" &&
+            assert refused_while_owned "$type@marker" /etc/etcd-agent && assert as_root chmod g+w "$directory/marker" &&
+            assert hook_is_refused "$type@marker" && assert as_root rm "$directory/marker" || return 1
+    done
+}
+
+# hook_runs TYPE@NAME: starts the unit as etcd's user, and succeeds if the hook ran.
+hook_runs() {
+    as_etcd systemctl restart "etcd-agent-$1.service"
+    as_etcd systemctl stop "etcd-agent-$1.service"
+    on_host_quietly host1 rm /run/hook-ran
+}
+
+hook_is_refused() { ! hook_runs "$1"; }
+
+# refused_while_owned TYPE@NAME PATH
+refused_while_owned() { as_root chown etcd "$2" && hook_is_refused "$1" && as_root chown root "$2"; }
+
+# The agent and its children are in the group systemd-journal. Opening "environ" requires the same credentials as
+# tracing, but is not restricted by Yama.
+scenario_agent_cannot_be_traced() {
+    local group
+    assert as_etcd cat "/proc/$(main_pid host1 etcd)/environ" || return 1
+    group=$(as_root systemctl show -P ControlGroup etcd-agent)
+    # Tries the processes of the service until it has also tried three children, which each diagnosis starts.
+    run_in_background ctl host1 diagnose
+    assert exits_with 0 as_root timeout 120 nice -n -20 setpriv --reuid etcd --regid etcd --clear-groups perl -e 'my %tried;
+        while (keys %tried < 4) {
+            select undef, undef, undef, 0.002;
+            open(my $processes, "<", $ARGV[0]) or die $!;
+            for my $pid (map { int } <$processes>) {
+                $tried{$pid} = 1;
+                open(my $file, "<", "/proc/$pid/environ") or next;
+                die "process $pid is accessible" if length <$file>;
+            }
+        }' "/sys/fs/cgroup$group/cgroup.procs" && wait_for_background
+}
+
+scenario_observer_sees_no_logs() {
+    local events
+    expected_down=(host1)
+    write_root_file /etc/etcd-agent/hooks.d/verbose 0700 '#!/bin/sh' "echo $secret"
+    assert add_drop_in host1 etcd.service '[Service]' "Environment=ETCD_ROOT_PASSWORD=$secret" &&
+        assert exits_with 0 ctl host1 restart --allow-outage --hook verbose --settle 0 && assert output_contains "$secret" || return 1
+    events=/v1/operations/$(api host1 /v1/operations | grep -o '"id":"[^"]*' | head -n 1 | cut -d '"' -f 4)/events
+    assert exits_with 0 http_get as_root "$events" && assert output_contains "$secret" &&
+        assert exits_with 0 http_get as_observer "$events" && assert output_contains verbose && assert output_lacks "$secret" || return 1
+
+    # etcd logs the unknown variable, and then exits because of the invalid one.
+    assert add_drop_in host1 etcd.service '[Service]' "Environment=ETCD_ROOT_PASSWORD=$secret ETCD_SNAPSHOT_COUNT=invalid" Restart=no || return 1
+    as_root systemctl restart etcd 2>/dev/null
+    assert exits_with 1 ctl host1 diagnose -o json && assert output_contains "$secret" &&
+        assert exits_with 1 as_observer etcd-agentctl diagnose -o json && assert output_lacks "$secret" &&
+        assert as_root rm /etc/etcd-agent/hooks.d/verbose && remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd
+}
+
+# http_get as_root|as_observer PATH: prints the agent's raw response. The hosts have no curl.
+http_get() {
+    "$1" perl -MIO::Socket::UNIX -e 'my $socket = IO::Socket::UNIX->new("/run/etcd-agent/agent.sock") or die $!;
+        print $socket "GET $ARGV[0] HTTP/1.1\r\nHost: agent\r\nConnection: close\r\n\r\n"; print <$socket>' "$2"
+}
+
+scenario_rehearsal_runs_as_etcd_user() {
+    local name
+    assert configure_rehearsal && assert exits_with 0 ctl host1 backup now && assert await 90 rehearsal_succeeded || return 1
+    read -r name _ <"$(host_root host1)$backup_directory/rehearsal"
+    write_root_file /root/secret 0600 "$name 1 $secret"
+    assert as_etcd ln -sf /root/secret "$backup_directory/rehearsal" || return 1
+    run_rehearsal
+    assert output_lacks "$secret" && assert as_root rm "$backup_directory/rehearsal" &&
+        assert configure_rehearsal 'ExecStartPre=/bin/grep -E "^(Uid|CapBnd):" /proc/self/status' || return 1
+    run_rehearsal
+    assert output_contains $'Uid:\t'"$(as_root id -u etcd)" && assert output_contains $'CapBnd:\t0000000000000000'
+}
+
+# configure_rehearsal [LINE…]: at its normal priority, the rehearsal would starve on a busy machine.
+configure_rehearsal() { add_drop_in host1 etcd-agent-backup@rehearsal.service '[Service]' Nice=0 CPUWeight=100 "$@"; }
+
+# Starts the rehearsal as etcd's user. Stores its exit status in $exit_status, and its journal in $output. The agent
+# is stopped meanwhile, because it would stop the unit too.
+run_rehearsal() {
+    local unit=etcd-agent-backup@rehearsal.service
+    as_root systemctl stop etcd-agent
+    as_etcd systemctl restart "$unit"
+    exit_status=$?
+    as_root journalctl --sync
+    output=$(as_root journalctl -u "$unit" -o cat --no-pager)
+    as_root systemctl start etcd-agent
+}
+
+scenario_rehearsal_compares_hash_with_authentication() {
+    local request=$backup_directory/rehearsal
+    assert configure_rehearsal && assert enable_authentication && assert as_root rm -f "$request" && assert exits_with 0 ctl host1 backup now &&
+        assert await 90 as_root cmp -s "$request" /var/lib/etcd-agent-rehearsal/done && assert as_etcd sed -i 's/ [0-9]*$/ 12345/' "$request" || return 1
+    run_rehearsal
+    assert [ "$exit_status" != 0 ] && assert output_contains 'hash mismatch' &&
+        assert as_root rm "$request" /var/lib/etcd-agent-rehearsal/failed && assert exits_with 0 etcdctl_with_long_timeout "$(leader_host)" auth disable
+}
+
+# Runs the example of the README outside the hosts, which have no rsync, with stubs for ssh and systemctl.
+scenario_backup_example_keeps_copies() {
+    local work=$hosts_work/rsync
+    require rsync
+    mkdir -p "$work"/{backups,private,store}
+    sed -n '/^  #!\/bin\/sh/,/^$/s/^  //p' "$(host_root host1)/etc/etcd-agent/backup.d/README" >"$work/hook"
+    # rsync runs: ssh -l USER HOST COMMAND…
+    printf '#!/bin/sh\nshift 3; cd %s && exec "$@"\n' "$work/store" | install /dev/stdin "$work/ssh"
+    printf '#!/bin/sh\necho nobody\n' | install /dev/stdin "$work/systemctl"
+    echo intact >"$work/backups/etcd-1.db"
+    assert exits_with 0 run_backup_example backups && echo spoiled by the owner >"$work/backups/etcd-1.db" &&
+        assert exits_with 0 run_backup_example backups && assert grep -qx intact "$work/store/etcd/etcd-1.db" || return 1
+    echo "$secret" | install -m 0600 /dev/stdin "$work/private/etcd-2.db"
+    ln -s private "$work/link"
+    run_backup_example link 2>/dev/null
+    assert test ! -e "$work/store/etcd/etcd-2.db"
+}
+
+run_backup_example() { PATH=$work:$PATH ETCD_AGENT_BACKUP_DIR=$work/$1 sh "$work/hook"; }
