@@ -325,10 +325,13 @@ class AuthenticationIT {
         return member().metric("grpc_server_started_total", "grpc_method=\"Authenticate\"");
     }
 
-    private static void assertWatchStarts(EtcdConnection connection) {
+    private static void assertWatchStarts(EtcdConnection connection) throws EtcdException {
+        // Connect first, so that the TLS handshake does not count against the short login timeout. This does not log in.
+        connection.status(TIMEOUT);
         RecordingWatchListener watch = new RecordingWatchListener();
         connection.watch("/etcd-agent/", watch);
-        watch.awaitStart();
+        Await.until("the watch starts or fails", TIMEOUT, () -> watch.hasStarted() || !watch.errors().isEmpty());
+        assertEquals(List.of(), watch.errors());
     }
 
     private static TlsFiles issueFiles(TestCertificates authority, String name) {
