@@ -326,11 +326,15 @@ class AuthenticationIT {
     }
 
     private static void assertWatchStarts(EtcdConnection connection) throws EtcdException {
-        // Connect first, so that the TLS handshake does not count against the short login timeout. This does not log in.
+        // Connect first, so that the TLS handshake does not count against the short login timeout. This does not log
+        // in.
         connection.status(TIMEOUT);
         RecordingWatchListener watch = new RecordingWatchListener();
         connection.watch("/etcd-agent/", watch);
-        Await.until("the watch starts or fails", TIMEOUT, () -> watch.hasStarted() || !watch.errors().isEmpty());
+        Await.until(
+                "the watch starts or fails",
+                TIMEOUT,
+                () -> watch.hasStarted() || !watch.errors().isEmpty());
         assertEquals(List.of(), watch.errors());
     }
 
