@@ -150,10 +150,10 @@ final class KeySpaceFuzzTest {
      * -Dtest=KeySpaceFuzzTest#read_arbitraryBytes_isUsableOrRejected -Djazzer.max_duration=10m -Dfuzz.target=ROLLOUT
      * </pre>
      */
-    @FuzzTest
-    @MethodSource("seeds")
     @Tag("long")
     @Timeout(4 * 3600)
+    @MethodSource("seeds")
+    @FuzzTest
     void read_arbitraryBytes_isUsableOrRejected(byte[] input) {
         String selected = System.getProperty("fuzz.target");
         for (Target target : selected == null ? List.of(Target.values()) : List.of(Target.valueOf(selected))) {
