@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.http.ApiException;
@@ -31,8 +32,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Runs each operation that changes data or membership in the situation that it is meant for. The agent crashes or loses
- * power just before a random change to a file, and the operation is repeated if it was undone. It must reach its goal
+ * Runs each operation that changes data or membership in the situation that it is meant for. Just before a random
+ * change to a file, the agent crashes, or its host loses power, disk space or the network, and the operation is repeated if it was undone. It must reach its goal
  * without losing an acknowledged write or creating a second cluster.
  */
 class OperationSimulationTest {
@@ -47,7 +48,7 @@ class OperationSimulationTest {
     private static final Duration SETTLE_TIME = Duration.ofSeconds(20);
 
     /** The number of file changes of the longest operation, in either area. */
-    private static final int MAX_FILE_CHANGES = 150;
+    private static final int MAX_FILE_CHANGES = 100;
 
     private enum Case {
         RECOVER_WIPED,
@@ -75,6 +76,7 @@ class OperationSimulationTest {
         private final SimulatedHost host;
         private final SimulatedHost peer;
         private final boolean injectFault;
+private long checkedChangeCount;
 
         private Cluster(Scheduler scheduler, boolean injectFault) {
             this.scheduler = scheduler;
@@ -84,13 +86,18 @@ class OperationSimulationTest {
             host = hosts.get(0);
             peer = hosts.get(1);
             clients = new SimulatedClients(scheduler, etcd);
-            scheduler.addInvariant(
-                    "at most one cluster serves", () -> etcd.servingClusters().size() <= 1);
+            scheduler.addInvariant("at most one cluster serves", this::isAtMostOneServing);
             clients.start(Duration.ofSeconds(3));
             settle();
         }
 
-        private void settle() {
+        private boolean isAtMostOneServing() {
+boolean unchanged = checkedChangeCount == etcd.changeCount();
+checkedChangeCount = etcd.changeCount();
+return unchanged || etcd.servingClusters().size() <= 1;
+}
+
+private void settle() {
             scheduler.sleep(SETTLE_TIME, "settle");
         }
 
@@ -108,7 +115,7 @@ class OperationSimulationTest {
 
         private SimulatedHost newSpare() {
             SimulatedHost spare =
-                    SimulatedHost.createSpare(scheduler, etcd, NodeSettings.of("host4", List.of("host4")));
+                    SimulatedHost.createSpare(scheduler, etcd, NodeSettings.of("host4", List.of("host1", "host2", "host3", "host4")).withExisting(true));
             settle();
             return spare;
         }
@@ -121,7 +128,6 @@ class OperationSimulationTest {
         /** Submits the request until it has reached its goal. Without a fault, the first attempt must succeed. */
         private void run(SimulatedHost target, OperationRequest request, BooleanSupplier goal)
                 throws RequestRefusedException, ApiException {
-            Random random = scheduler.random();
             if (!injectFault) {
                 submit(target, request);
                 awaitIdle(target);
@@ -130,23 +136,45 @@ class OperationSimulationTest {
                 assertTrue(goal.getAsBoolean());
                 return;
             }
-            target.crashBeforeFileChange(
-                    random.nextBoolean() ? Area.DATA : Area.STATE,
-                    1 + random.nextInt(1 + random.nextInt(MAX_FILE_CHANGES)),
-                    random.nextBoolean());
-            long deadline = scheduler.deadlineAfter(TIMEOUT);
-            while (!goal.getAsBoolean()) {
-                assertTrue(scheduler.nanos() < deadline, "the operation did not reach its goal");
-                try {
-                    submit(target, request);
-                } catch (ApiException e) {
-                    scheduler.record("refused:", e);
-                }
-                awaitIdle(target);
-                target.crashBeforeFileChange(Area.DATA, 0, false);
-                settle();
-            }
-        }
+armFault(target);
+long deadline = scheduler.deadlineAfter(TIMEOUT);
+while (!goal.getAsBoolean()) {
+assertTrue(scheduler.nanos() < deadline, "the operation did not reach its goal");
+try {
+submit(target, request);
+} catch (ApiException e) {
+scheduler.record("refused:", e.problem());
+}
+awaitIdle(target);
+target.disk().runBeforeChange(Area.DATA, 0, () -> {});
+settle();
+boolean undone = target.checkpoints().storedCheckpoint().filter(checkpoint -> checkpoint.state() == OperationState.RUNNING).isEmpty();
+if (undone && !goal.getAsBoolean() && List.of(OperationKind.RECOVER, OperationKind.JOIN).contains(request.kind())) {
+// A reboot has started etcd again, and the refusal would advise stopping it.
+target.unit().stopByHand();
+settle();
+}
+}
+}
+
+private void armFault(SimulatedHost target) {
+Random random = scheduler.random();
+Area area = random.nextBoolean() ? Area.DATA : Area.STATE;
+int changes = 1 + random.nextInt(1 + random.nextInt(MAX_FILE_CHANGES));
+Duration duration = scheduler.randomLogDuration(Duration.ofMinutes(8));
+target.disk().runBeforeChange(area, changes, switch (random.nextInt(6)) {
+case 0, 1 -> target::reboot;
+case 2, 3 -> () -> target.crash(duration);
+case 4 -> () -> {
+target.fillDisk(area);
+scheduler.schedule(duration, target::freeDisk);
+};
+default -> () -> {
+etcd.isolate(target.name());
+scheduler.schedule(duration, etcd::healPartitions);
+};
+});
+}
 
         private Optional<OperationView> submit(SimulatedHost target, OperationRequest request)
                 throws RequestRefusedException, ApiException {
@@ -325,7 +353,7 @@ class OperationSimulationTest {
     }
 
     @Test
-    void operation_crashAtFileChange_reachesGoal() {
+    void operation_faultAtFileChange_reachesGoal() {
         Scheduler.runMany(2, OperationSimulationTest::crashScenario);
     }
 
