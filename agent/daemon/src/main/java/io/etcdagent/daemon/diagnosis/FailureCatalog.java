@@ -238,6 +238,15 @@ final class FailureCatalog {
                     .explain("The usual causes are a power failure or a file that was removed or restored.")
                     .nextStep("Check its revision", "etcd-agentctl db meta --file {database}")
                     .build("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
+            // Precedes DATA_UNREADABLE, because etcd reports a full disk at startup as an inaccessible directory.
+            failure(DiagnosisId.DISK_FULL, FATAL)
+                    .logPatterns("no space left on device", "disk quota exceeded")
+                    .preconditions(DiskEvidence::diskFull)
+                    .provenBy(Evidence::notServing, DiskEvidence::diskFull)
+                    .describe("The file system of {data} is full.")
+                    .nextStep("Free space by deleting files that do not belong to etcd. To check", "df -h {data}")
+                    .suggestStart()
+                    .build("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
                     .logPatterns("open [^\"]*/member/[^\"]*: permission denied")
                     .logPatterns("cannot access (?:data|member) directory")
@@ -257,14 +266,6 @@ final class FailureCatalog {
                     .manualStep("Change the owner to etcd's user with chown -R.")
                     .suggestStart()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
-            failure(DiagnosisId.DISK_FULL, FATAL)
-                    .logPatterns("no space left on device", "disk quota exceeded")
-                    .preconditions(DiskEvidence::diskFull)
-                    .provenBy(Evidence::notServing, DiskEvidence::diskFull)
-                    .describe("The file system of {data} is full.")
-                    .nextStep("Free space by deleting files that do not belong to etcd. To check", "df -h {data}")
-                    .suggestStart()
-                    .build("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logPatterns("input/output error", "read-only file system", "structure needs cleaning")
                     .unless(ExitEvidence::cannotCreateDataDirectory)
