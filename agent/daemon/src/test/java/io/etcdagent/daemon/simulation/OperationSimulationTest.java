@@ -4,7 +4,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.http.ApiException;
@@ -65,7 +64,7 @@ class OperationSimulationTest {
     }
 
     private static OperationRequest overriding(GateId gate, OperationRequest request) {
-        return request.withOverrides(List.of(gate.wireName())).withReason("the host is lost");
+        return request.withOverrides(List.of(gate.wireName())).withReason("confirmed by the operator");
     }
 
     private static final class Cluster {
@@ -76,7 +75,7 @@ class OperationSimulationTest {
         private final SimulatedHost host;
         private final SimulatedHost peer;
         private final boolean injectFault;
-private long checkedChangeCount;
+        private long checkedChangeCount;
 
         private Cluster(Scheduler scheduler, boolean injectFault) {
             this.scheduler = scheduler;
@@ -92,12 +91,12 @@ private long checkedChangeCount;
         }
 
         private boolean isAtMostOneServing() {
-boolean unchanged = checkedChangeCount == etcd.changeCount();
-checkedChangeCount = etcd.changeCount();
-return unchanged || etcd.servingClusters().size() <= 1;
-}
+            boolean unchanged = checkedChangeCount == etcd.changeCount();
+            checkedChangeCount = etcd.changeCount();
+            return unchanged || etcd.servingClusters().size() <= 1;
+        }
 
-private void settle() {
+        private void settle() {
             scheduler.sleep(SETTLE_TIME, "settle");
         }
 
@@ -114,8 +113,11 @@ private void settle() {
         }
 
         private SimulatedHost newSpare() {
-            SimulatedHost spare =
-                    SimulatedHost.createSpare(scheduler, etcd, NodeSettings.of("host4", List.of("host1", "host2", "host3", "host4")).withExisting(true));
+            SimulatedHost spare = SimulatedHost.createSpare(
+                    scheduler,
+                    etcd,
+                    NodeSettings.of("host4", List.of("host1", "host2", "host3", "host4"))
+                            .withExisting(true));
             settle();
             return spare;
         }
@@ -136,45 +138,61 @@ private void settle() {
                 assertTrue(goal.getAsBoolean());
                 return;
             }
-armFault(target);
-long deadline = scheduler.deadlineAfter(TIMEOUT);
-while (!goal.getAsBoolean()) {
-assertTrue(scheduler.nanos() < deadline, "the operation did not reach its goal");
-try {
-submit(target, request);
-} catch (ApiException e) {
-scheduler.record("refused:", e.problem());
-}
-awaitIdle(target);
-target.disk().runBeforeChange(Area.DATA, 0, () -> {});
-settle();
-boolean undone = target.checkpoints().storedCheckpoint().filter(checkpoint -> checkpoint.state() == OperationState.RUNNING).isEmpty();
-if (undone && !goal.getAsBoolean() && List.of(OperationKind.RECOVER, OperationKind.JOIN).contains(request.kind())) {
-// A reboot has started etcd again, and the refusal would advise stopping it.
-target.unit().stopByHand();
-settle();
-}
-}
-}
+            armFault(target);
+            long deadline = scheduler.deadlineAfter(TIMEOUT);
+            while (!goal.getAsBoolean()) {
+                assertTrue(scheduler.nanos() < deadline, "the operation did not reach its goal");
+                try {
+                    // A join that was undone may have removed the member that it replaces.
+                    submit(
+                            target,
+                            request.member() == null || voters().contains(request.member())
+                                    ? request
+                                    : request.withMember(null));
+                } catch (ApiException e) {
+                    scheduler.record("refused:", e.problem());
+                }
+                awaitIdle(target);
+                target.disk().runBeforeChange(Area.DATA, 0, () -> {});
+                settle();
+                boolean undone = target.checkpoints()
+                        .storedCheckpoint()
+                        .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING)
+                        .isEmpty();
+                if (undone
+                        && !goal.getAsBoolean()
+                        && List.of(OperationKind.RECOVER, OperationKind.JOIN).contains(request.kind())) {
+                    // A reboot has started etcd again, and the refusal would advise stopping it.
+                    target.unit().stopByHand();
+                    settle();
+                }
+            }
+        }
 
-private void armFault(SimulatedHost target) {
-Random random = scheduler.random();
-Area area = random.nextBoolean() ? Area.DATA : Area.STATE;
-int changes = 1 + random.nextInt(1 + random.nextInt(MAX_FILE_CHANGES));
-Duration duration = scheduler.randomLogDuration(Duration.ofMinutes(8));
-target.disk().runBeforeChange(area, changes, switch (random.nextInt(6)) {
-case 0, 1 -> target::reboot;
-case 2, 3 -> () -> target.crash(duration);
-case 4 -> () -> {
-target.fillDisk(area);
-scheduler.schedule(duration, target::freeDisk);
-};
-default -> () -> {
-etcd.isolate(target.name());
-scheduler.schedule(duration, etcd::healPartitions);
-};
-});
-}
+        private void armFault(SimulatedHost target) {
+            Random random = scheduler.random();
+            Area area = random.nextBoolean() ? Area.DATA : Area.STATE;
+            int changes = 1 + random.nextInt(1 + random.nextInt(MAX_FILE_CHANGES));
+            Duration duration = scheduler.randomLogDuration(Duration.ofMinutes(8));
+            target.disk()
+                    .runBeforeChange(
+                            area,
+                            changes,
+                            switch (random.nextInt(6)) {
+                                case 0, 1 -> target::reboot;
+                                case 2, 3 -> () -> target.crash(duration);
+                                case 4 ->
+                                    () -> {
+                                        target.fillDisk(area);
+                                        scheduler.schedule(duration, target::freeDisk);
+                                    };
+                                default ->
+                                    () -> {
+                                        etcd.isolate(target.name());
+                                        scheduler.schedule(duration, etcd::healPartitions);
+                                    };
+                            });
+        }
 
         private Optional<OperationView> submit(SimulatedHost target, OperationRequest request)
                 throws RequestRefusedException, ApiException {
@@ -205,9 +223,11 @@ scheduler.schedule(duration, etcd::healPartitions);
 
         private void recover(SimulatedHost target, ClusterId clusterId) throws Exception {
             Optional<EtcdData> oldData = target.data();
+            OperationRequest request = OperationRequest.of(OperationKind.RECOVER);
+            // After a fault, systemd may bootstrap a wiped member again, and its data then looks intact.
             run(
                     target,
-                    OperationRequest.of(OperationKind.RECOVER),
+                    injectFault ? overriding(GateId.DATA_UNUSABLE, request) : request,
                     () -> etcd.node(target.name()).hasQuorum()
                             && voters().contains(target.name())
                             && target.data().orElseThrow().clusterId().equals(clusterId)
@@ -354,7 +374,7 @@ scheduler.schedule(duration, etcd::healPartitions);
 
     @Test
     void operation_faultAtFileChange_reachesGoal() {
-        Scheduler.runMany(2, OperationSimulationTest::crashScenario);
+        Scheduler.runMany(20, OperationSimulationTest::crashScenario);
     }
 
     @Test
