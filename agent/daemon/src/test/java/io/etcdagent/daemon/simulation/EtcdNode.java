@@ -89,6 +89,11 @@ final class EtcdNode {
         next = new Configuration(settings, store);
     }
 
+    /** Sets the settings of the next start, and keeps its data directory. */
+    void configure(NodeSettings settings) {
+        configure(settings, next.store());
+    }
+
     /** Sets an action that runs when etcd exits by itself, but not when it is stopped or killed. It must not block. */
     void onExit(Consumer<EtcdExit> listener) {
         exitListener = listener;
@@ -296,6 +301,8 @@ final class EtcdNode {
     void follow(Leader newLeader) {
         leader = newLeader;
         advanceTerm(newLeader.term());
+        log.info("raft.node: " + runningData().memberId() + " elected leader " + newLeader.id() + " at term "
+                + newLeader.term());
     }
 
     void forgetLeader() {

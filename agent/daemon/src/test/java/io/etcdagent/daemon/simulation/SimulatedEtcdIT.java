@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.etcdagent.daemon.etcd.Alarm;
@@ -12,22 +13,28 @@ import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.RawStubs;
+import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.LocalCluster;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
-/** Runs the same random operations against the simulated etcd and a real one, and compares the responses. */
+/** Runs the same calls against the simulated etcd and a real one, and compares the responses. */
 class SimulatedEtcdIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -90,6 +97,48 @@ class SimulatedEtcdIT {
                 });
             }
         }
+    }
+
+    @Tag("long")
+    @ParameterizedTest
+    @EnumSource
+    void script_passesOnBoth(EtcdScript script) throws Exception {
+        // Later versions differ, for example in which calls need a login.
+        assumeTrue(EtcdBinaries.minorVersion() == 5, "the scripts describe etcd 3.5");
+        Scheduler.run(0, scheduler -> script.run(new ScriptRunner(new SimulatedTestbed(scheduler))));
+        try (RealTestbed testbed = new RealTestbed()) {
+            script.run(new ScriptRunner(testbed));
+        }
+    }
+
+    @Tag("long")
+    @Test
+    void rejectedCertificate_matchesRealEtcd() {
+        try (LocalCluster cluster = LocalCluster.tls(1)) {
+            IssuedCertificate expired = cluster.certificates().issueExpired("expired", List.of("DNS:client"));
+            TlsFiles files = new TlsFiles(
+                    cluster.certificates().ca(), Optional.of(expired.certificate()), Optional.of(expired.key()));
+            try (TestConnections connections = TestConnections.tls(files)) {
+                // With TLS 1.3, etcd sometimes closes the connection before the client has read the alert.
+                EtcdException real = Await.until(
+                        "the client receives the alert",
+                        TIMEOUT,
+                        () -> statusError(connections.to(cluster.member(0))),
+                        e -> e.tlsFailure().isPresent());
+                Scheduler.run(0, scheduler -> {
+                    SimulatedEtcd etcd = new SimulatedEtcd(scheduler, List.of("host1"));
+                    etcd.setAccess("host1", ClientAccess.TLS_REJECTED);
+                    EtcdException simulated = statusError(etcd.connections("host1", scheduler.newProcess("agent"))
+                            .get(etcd.endpoint("host1")));
+                    assertEquals(real.kind(), simulated.kind());
+                    assertEquals(real.tlsFailure(), simulated.tlsFailure());
+                });
+            }
+        }
+    }
+
+    private static EtcdException statusError(EtcdConnection etcd) {
+        return assertThrows(EtcdException.class, () -> etcd.status(TIMEOUT));
     }
 
     private static void compare(Target simulated, Target real, Scheduler scheduler) throws Exception {

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
+import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -16,8 +17,11 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /**
  * Tests how the simulated faults appear to a client. They cannot be compared with a real etcd, because they depend on
@@ -49,6 +53,15 @@ class SimulatedEtcdTest {
             scheduler.sleep(duration, "advance time");
         }
 
+        private EtcdNode restartWith(String host, EtcdVersion version) {
+            EtcdNode node = etcd.node(host);
+            node.stop();
+            node.configure(node.settings().withVersion(version));
+            node.start();
+            advance(MINUTE);
+            return node;
+        }
+
         private String leader() {
             return etcd.leader().orElseThrow();
         }
@@ -66,6 +79,76 @@ class SimulatedEtcdTest {
 
     private static Kind errorKind(Executable call) {
         return assertThrows(EtcdException.class, call).kind();
+    }
+
+    /** {@code SimulatedEtcdIT} runs the same scripts against a real etcd. */
+    @ParameterizedTest
+    @EnumSource
+    void script_passes(EtcdScript script) {
+        for (long seed = 0; seed < 20; seed++) {
+            Scheduler.run(seed, scheduler -> script.run(new ScriptRunner(new SimulatedTestbed(scheduler))));
+        }
+    }
+
+    /** Not compared with a real etcd, because that would need two versions in one test run. */
+    @Test
+    void oldVersion_startsOnlyUntilAllMembersAreUpgraded() {
+        simulate(cluster -> {
+            EtcdVersion newVersion = new EtcdVersion(3, 6, 5);
+            cluster.restartWith("host1", newVersion);
+            cluster.restartWith("host2", newVersion);
+            assertTrue(
+                    cluster.restartWith("host2", NodeSettings.DEFAULT_VERSION).isReady());
+            cluster.restartWith("host2", newVersion);
+            cluster.restartWith("host3", newVersion);
+
+            EtcdNode downgraded = cluster.restartWith("host2", NodeSettings.DEFAULT_VERSION);
+
+            assertEquals(
+                    Optional.of(EtcdExit.Cause.VERSION_TOO_OLD),
+                    downgraded.exit().map(EtcdExit::cause));
+        });
+    }
+
+    @Test
+    void clients_findWritesThatCopiesAndForksLack() {
+        simulate(cluster -> {
+            SimulatedClients clients = new SimulatedClients(cluster.scheduler, cluster.etcd);
+            clients.write("host1").orElseThrow();
+            EtcdNode forked = cluster.etcd.node("host3");
+            EtcdData copy = forked.data().orElseThrow();
+            cluster.etcd.isolate("host3");
+            forked.stop();
+            forked.configure(forked.settings().withForceNewCluster(true));
+            forked.start();
+            cluster.advance(MINUTE);
+
+            AcknowledgedWrite majorityWrite = clients.write("host1").orElseThrow();
+            AcknowledgedWrite forkWrite = clients.write("host3").orElseThrow();
+
+            assertEquals(List.of(majorityWrite, forkWrite), clients.missingFrom(copy));
+            assertEquals(
+                    List.of(List.of(forkWrite), List.of(majorityWrite)),
+                    cluster.etcd.servingClusters().stream()
+                            .map(serving -> clients.missingFrom(serving.data()))
+                            .toList());
+        });
+    }
+
+    @Test
+    void kill_leavesLastBatchOnlyInWal() {
+        simulate(cluster -> {
+            SimulatedClients clients = new SimulatedClients(cluster.scheduler, cluster.etcd);
+            clients.write("host1").orElseThrow();
+            cluster.advance(MINUTE);
+            AcknowledgedWrite last = clients.write("host1").orElseThrow();
+
+            cluster.etcd.kill("host1");
+
+            EtcdData data = cluster.etcd.node("host1").data().orElseThrow();
+            assertEquals(List.of(), clients.missingFrom(data));
+            assertEquals(List.of(last), clients.missingFrom(data.database()));
+        });
     }
 
     @Test
