@@ -114,7 +114,7 @@ class SimulatedEtcdTest {
     void clients_findWritesThatCopiesAndForksLack() {
         simulate(cluster -> {
             SimulatedClients clients = new SimulatedClients(cluster.scheduler, cluster.etcd);
-            clients.write("host1").orElseThrow();
+            assertTrue(clients.write("host1").isPresent());
             EtcdNode forked = cluster.etcd.node("host3");
             EtcdData copy = forked.data().orElseThrow();
             cluster.etcd.isolate("host3");
@@ -139,7 +139,7 @@ class SimulatedEtcdTest {
     void kill_leavesLastBatchOnlyInWal() {
         simulate(cluster -> {
             SimulatedClients clients = new SimulatedClients(cluster.scheduler, cluster.etcd);
-            clients.write("host1").orElseThrow();
+            assertTrue(clients.write("host1").isPresent());
             cluster.advance(MINUTE);
             AcknowledgedWrite last = clients.write("host1").orElseThrow();
 

@@ -1,0 +1,229 @@
+package io.etcdagent.daemon.simulation;
+
+import java.util.ArrayList;
+import java.time.Duration;
+import io.etcdagent.protocol.GateId;
+import java.util.List;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Phase;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
+
+/**
+ * Recovers or joins a host while faults strike in random phases of the operation. The {@link JoinPathInvariants} must
+ * hold throughout. Once the faults stop, repeating the request must make the host a voter.
+ */
+class JoinPathSimulationTest {
+
+    private static final List<Phase> PHASES = List.of(
+            Phase.REMOVE, Phase.ADD, Phase.BOOTSTRAP, Phase.MOVE_ASIDE, Phase.START, Phase.CATCH_UP, Phase.PROMOTE, Phase.VERIFY);
+
+    private static final int MAX_ATTEMPTS = 10;
+
+    private enum Situation {
+        WIPED(3, 3, 5),
+        /** The member is stopped, and its data is intact. */
+        STOPPED(3, 3, 5),
+        TWO_WIPED(5),
+        NEW_HOST(1, 2, 3),
+        REPLACE_DEAD(3),
+        REPLACE_LIVE(1, 3);
+
+        @SuppressWarnings("ImmutableEnumChecker") // never modified
+        private final int[] sizes;
+
+        Situation(int... sizes) {
+            this.sizes = sizes;
+        }
+    }
+
+    private static final class Repair {
+        private final RepairFixture fixture;
+        private final Scheduler scheduler;
+        private final Random random;
+        private final SimulatedHost peer;
+
+        /** The hosts that are to become voters. Faults strike the first one. */
+        private final List<SimulatedHost> targets = new ArrayList<>();
+
+        private final SimulatedHost host;
+        private final SimulatedHost last;
+        private final MemberId lastId;
+        private final Situation situation;
+
+        private Repair(Scheduler scheduler, Situation situation) {
+            this.scheduler = scheduler;
+            this.situation = situation;
+            scheduler.record("situation", situation);
+            fixture = new RepairFixture(scheduler, situation.sizes);
+            random = fixture.random;
+            peer = fixture.hosts.get(0);
+            last = fixture.hosts.get(fixture.hosts.size() - 1);
+            lastId = last.data().orElseThrow().memberId();
+            switch (situation) {
+                case WIPED, STOPPED -> targets.add(last);
+                case TWO_WIPED -> targets.addAll(List.of(last, fixture.hosts.get(3)));
+                default -> targets.add(SimulatedHost.createSpare(scheduler, fixture.etcd, NodeSettings.of("spare", List.of("spare"))));
+            }
+            host = targets.get(0);
+            for (SimulatedHost target : targets) {
+                // Until the operation has begun, nothing keeps a start from bootstrapping.
+                target.unit().setEnabled(false);
+                target.unit().stopByHand();
+                if (situation != Situation.STOPPED) {
+                    target.wipeData();
+                }
+            }
+            if (situation == Situation.REPLACE_DEAD) {
+                last.powerOff();
+            }
+            fixture.settle();
+        }
+
+        private OperationRequest request() {
+            OperationRequest recover = OperationRequest.of(OperationKind.RECOVER);
+            OperationRequest join = OperationRequest.of(OperationKind.JOIN).withEndpoint(peer.agentEndpoint().toString());
+            OperationRequest replace = isMember(lastId) ? join.withMember(last.name()) : join;
+            return switch (situation) {
+                case WIPED, TWO_WIPED -> recover;
+                case STOPPED -> RepairFixture.overriding(GateId.DATA_UNUSABLE, recover);
+                case NEW_HOST -> join;
+                case REPLACE_DEAD -> RepairFixture.overriding(GateId.HOST_LOST, replace);
+                case REPLACE_LIVE -> replace;
+            };
+        }
+
+        private boolean isMember(MemberId id) {
+            return !peer.data().orElseThrow().removedMembers().contains(id);
+        }
+
+        private boolean isVoter(SimulatedHost target) {
+            EtcdNode node = fixture.node(target);
+            return node.hasQuorum() && node.runningData().membership().isVoter(node.runningData().memberId());
+        }
+
+        private void run() {
+            JoinPathInvariants invariants = new JoinPathInvariants(fixture, host);
+            invariants.register();
+            addSituationInvariant();
+            fixture.submit(host, request());
+            for (Phase phase : PHASES) {
+                if (random.nextInt(4) == 0 && fixture.awaitPhase(host, phase)) {
+                    injectFaults(phase);
+                }
+            }
+            fixture.etcd.setLossRate(0);
+            fixture.etcd.healPartitions();
+            fixture.awaitIdle(host);
+            host.crashBeforeFileChange(Area.DATA, 0, false);
+            host.checkpoints().failNextWrites(0);
+            host.unit().failNextCalls(0);
+            repeatUntilJoined();
+
+            assertTrue(invariants.isOldDataKept(), "the old data was deleted");
+            assertEquals(List.of(), fixture.clients.missingFrom(host.data().orElseThrow()));
+            fixture.await("the record is removed", () -> fixture.etcd.committedKeys(SimulatedAgent.KEYS.disruption()).isEmpty());
+        }
+
+        private void addSituationInvariant() {
+            if (situation == Situation.REPLACE_LIVE) {
+                int size = fixture.hosts.size();
+                scheduler.addInvariant(
+                        "a live member is removed only after its replacement has become a voter",
+                        () -> fixture.node(peer).data().orElseThrow().membership().countVoters(voter -> true) >= size);
+            } else if (host == last) {
+                boolean[] verified = {false};
+                scheduler.addInvariant("a snapshot is saved before the dead member is removed", () -> {
+                    verified[0] = verified[0] || (!isMember(lastId) && hasSnapshot());
+                    return verified[0] || isMember(lastId);
+                });
+            }
+        }
+
+        private boolean hasSnapshot() {
+            return host.allCopies().stream().anyMatch(copy -> copy.path().endsWith(".db"));
+        }
+
+        private void repeatUntilJoined() {
+            for (int attempt = 0; !targets.stream().allMatch(this::isVoter); attempt++) {
+                assertTrue(attempt < MAX_ATTEMPTS, "the host did not become a voter");
+                for (SimulatedHost target : targets) {
+                    if (!isVoter(target)) {
+                        fixture.submit(target, request());
+                        fixture.awaitIdle(target);
+                    }
+                }
+                scheduler.sleep(Duration.ofMinutes(1), "let the agents resume");
+            }
+        }
+
+        private void injectFaults(Phase phase) {
+            // Past the first phase, the agent must keep the unit from doing harm, whoever starts it.
+            boolean guarded = phase != Phase.REMOVE;
+            host.unit().setEnabled(guarded);
+            do {
+                scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(5)), "let the operation run");
+                switch (random.nextInt(12)) {
+                    case 0, 1 -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(7)));
+                    case 2 -> host.reboot();
+                    case 3, 4 -> host.crashBeforeFileChange(Area.DATA, 1 + random.nextInt(15), random.nextBoolean());
+                    case 5 -> fixture.etcd.setLossRate(0.3);
+                    case 6 -> fixture.etcd.changeLeader();
+                    case 7 -> host.checkpoints().failNextWrites(1 + random.nextInt(3));
+                    case 8 -> host.unit().failNextCalls(1 + random.nextInt(3));
+                    case 9 -> isolateBriefly();
+                    default -> {
+                        if (guarded) {
+                            host.unit().startByHand();
+                        }
+                    }
+                }
+            } while (random.nextBoolean());
+        }
+
+        private void isolateBriefly() {
+            fixture.etcd.isolate(host.name());
+            scheduler.schedule(scheduler.randomLogDuration(Duration.ofMinutes(7)), fixture.etcd::healPartitions);
+        }
+
+        /** The agent dies at the point of no return, and the member is repaired before the agent is back. */
+        private void reviveBeforeRemoval() {
+            fixture.submit(host, request());
+            assertTrue(fixture.awaitPhase(host, Phase.REMOVE));
+            host.crash(Duration.ofMinutes(1));
+            if (situation == Situation.STOPPED) {
+                host.unit().startByHand();
+            } else {
+                last.powerOn();
+            }
+            fixture.awaitIdle(host);
+            fixture.settle();
+            fixture.awaitIdle(host);
+            assertTrue(isVoter(last), "a member that was running again was removed");
+        }
+    }
+
+    static void scenario(Scheduler scheduler) {
+        new Repair(scheduler, Situation.values()[scheduler.random().nextInt(Situation.values().length)]).run();
+    }
+
+    static void revivedMemberScenario(Scheduler scheduler) {
+        new Repair(scheduler, scheduler.random().nextBoolean() ? Situation.STOPPED : Situation.REPLACE_DEAD).reviveBeforeRemoval();
+    }
+
+    @Test
+    void randomFaults_preserveOrderAndJoin() {
+        Scheduler.runMany(4, JoinPathSimulationTest::scenario);
+    }
+
+    @Test
+    void deadMemberReturns_isNotRemoved() {
+        Scheduler.runMany(2, JoinPathSimulationTest::revivedMemberScenario);
+    }
+}

@@ -1,0 +1,207 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.etcd.ClusterId;
+import java.util.Collections;
+import java.time.Duration;
+import io.etcdagent.protocol.GateId;
+import java.util.List;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Phase;
+import java.util.function.Predicate;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
+import io.etcdagent.protocol.Verdict;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
+
+/**
+ * Requests a rebuild on a random survivor of a random outage, which may be the wrong thing to do. The operator confirms
+ * only that the lost hosts are gone. The rebuild must either keep every write that can still be found, or change
+ * nothing.
+ */
+class RebuildSimulationTest {
+
+    /** An agent has recorded the position of a write that was acknowledged this long ago. */
+    private static final Duration HIGH_WATER_DELAY = Duration.ofMinutes(1);
+
+    private static final class Outage {
+        private final RepairFixture fixture;
+        private final Scheduler scheduler;
+        private final Random random;
+        private final SimulatedHost host;
+        private final EtcdNode node;
+        private final ClusterId oldClusterId;
+        private final List<SimulatedHost> survivors;
+        private final List<SimulatedHost> lostHosts;
+
+        /** The writes that a new cluster must contain. */
+        private List<AcknowledgedWrite> requiredWrites = List.of();
+
+        private Outage(Scheduler scheduler) {
+            this.scheduler = scheduler;
+            fixture = new RepairFixture(scheduler, 2, 3, 3, 5, 5);
+            random = fixture.random;
+            int survivorCount = 1 + random.nextInt(fixture.hosts.size() / 2);
+            survivors = fixture.hosts.subList(0, survivorCount);
+            lostHosts = fixture.hosts.subList(survivorCount, fixture.hosts.size());
+            host = survivors.get(0);
+            node = fixture.node(host);
+            oldClusterId = node.runningData().clusterId();
+        }
+
+        private void run() throws Exception {
+            if (random.nextInt(8) == 0) {
+                rebuildDespiteQuorum();
+                return;
+            }
+            loseQuorum();
+            boolean wasRunning = node.phase() != EtcdNode.Phase.DOWN;
+            fixture.submit(host, request());
+            boolean disturbed = random.nextBoolean() && injectFault();
+            fixture.awaitIdle(host);
+            host.crashBeforeFileChange(Area.DATA, 0, false);
+            fixture.settle();
+            fixture.awaitIdle(host);
+
+            EtcdData data = host.data().orElseThrow(() -> new AssertionError("the host was left without data"));
+            assertEquals(List.of(), requiredWrites.stream().filter(write -> !data.contains(write)).toList(), "lost writes");
+            if (data.clusterId().equals(oldClusterId)) {
+                assertFalse(host.unit().isStartBlocked(), "an undone rebuild left its start barrier");
+                if (!disturbed) {
+                    assertEquals(wasRunning, node.phase() != EtcdNode.Phase.DOWN, "etcd runs after a refusal");
+                }
+            } else {
+                checkNewCluster();
+            }
+        }
+
+        private static OperationRequest request() {
+            return RepairFixture.overriding(GateId.MEMBERS_LOST, OperationRequest.of(OperationKind.REBUILD).withCluster(RepairFixture.TOKEN));
+        }
+
+        /** The cluster is healthy, but rejects this agent. */
+        private void rebuildDespiteQuorum() {
+            fixture.clients.stop();
+            fixture.settle();
+            fixture.etcd.setAccess(host.name(), fixture.pick(List.of(ClientAccess.TLS_REJECTED, ClientAccess.WRONG_PASSWORD)));
+            int epoch = node.epoch();
+            List<String> overrides = List.of(GateId.MEMBERS_LOST.wireName(), GateId.LATEST_DATA.wireName());
+            fixture.submit(host, request().withOverrides(overrides));
+            fixture.awaitIdle(host);
+            assertEquals(epoch, node.epoch(), "a member of a healthy cluster was stopped");
+        }
+
+        private void loseQuorum() {
+            boolean lagging = random.nextInt(3) == 0;
+            boolean unnoticed = lagging && random.nextBoolean();
+            if (unnoticed) {
+                host.powerOff();
+            } else if (lagging) {
+                host.unit().stopByHand();
+            }
+            scheduler.sleep(scheduler.randomDuration(Duration.ofSeconds(5), HIGH_WATER_DELAY.multipliedBy(lagging ? 2 : 0).plusSeconds(10)), "write");
+            long recordedUntil = unnoticed ? 0 : scheduler.nanos() - HIGH_WATER_DELAY.toNanos();
+            fixture.clients.write(host.name());
+            // A power failure at this moment leaves the last write only in the WAL.
+            boolean powerFailure = random.nextInt(3) == 0;
+            if (powerFailure) {
+                host.unit().setEnabled(random.nextBoolean());
+                survivors.forEach(SimulatedHost::reboot);
+            }
+            lostHosts.forEach(SimulatedHost::powerOff);
+            host.powerOn();
+            survivors.forEach(fixture::awaitIdle);
+            if (!powerFailure && random.nextInt(3) == 0) {
+                host.unit().stopByHand();
+            }
+            fixture.settle();
+            requiredWrites = fixture.clients.acknowledged().stream()
+                    .filter(write -> write.atNanos() < recordedUntil
+                            || survivors.stream().anyMatch(survivor -> survivor.data().orElseThrow().contains(write)))
+                    .toList();
+        }
+
+        /** Returns false if the rebuild ends before the fault. */
+        private boolean injectFault() {
+            if (!fixture.awaitPhase(host, fixture.pick(List.of(Phase.STOP, Phase.MOVE_ASIDE, Phase.MOVE_ASIDE, Phase.START)))) {
+                return false;
+            }
+            scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(3)), "let the rebuild run");
+            switch (random.nextInt(4)) {
+                case 0 -> host.reboot();
+                case 1 -> host.crashBeforeFileChange(Area.DATA, 1 + random.nextInt(15), random.nextBoolean());
+                default -> {
+                    host.crash(Duration.ofMinutes(2));
+                    if (!host.unit().isStartBlocked() && host.data().orElseThrow().clusterId().equals(oldClusterId)) {
+                        restoreOldQuorum();
+                    }
+                }
+            }
+            return true;
+        }
+
+        /** The lost hosts return while the agent is dead, with or without the local member, and may be lost again. */
+        private void restoreOldQuorum() {
+            lostHosts.forEach(SimulatedHost::powerOn);
+            boolean withLocalMember = random.nextBoolean();
+            if (withLocalMember) {
+                host.unit().startByHand();
+            }
+            scheduler.sleep(Duration.ofSeconds(40), "write to the old cluster");
+            if (withLocalMember && random.nextBoolean()) {
+                lostHosts.forEach(SimulatedHost::powerOff);
+                host.unit().stopByHand();
+                fixture.settle();
+            }
+            if (withLocalMember) {
+                requiredWrites = fixture.clients.acknowledged().stream().filter(host.data().orElseThrow()::contains).toList();
+            }
+            if (!fixture.etcd.servingClusters().isEmpty()) {
+                scheduler.addInvariant(
+                        "no cluster is created while the old one serves",
+                        () -> !node.isListening() || node.runningData().clusterId().equals(oldClusterId));
+            }
+        }
+
+        private void checkNewCluster() throws Exception {
+            fixture.await("the new cluster serves", node::hasQuorum);
+            assertTrue(
+                    host.allCopies().stream().anyMatch(copy -> copy.data().clusterId().equals(oldClusterId)),
+                    "the old data was deleted");
+            List<Long> oldRevisions = revisions(write -> write.clusterId().equals(oldClusterId));
+            List<Long> newRevisions = revisions(write -> !write.clusterId().equals(oldClusterId));
+            assertTrue(
+                    newRevisions.isEmpty() || Collections.min(newRevisions) > Collections.max(oldRevisions),
+                    "a revision was used twice");
+
+            lostHosts.forEach(SimulatedHost::powerOn);
+            scheduler.sleep(Duration.ofMinutes(2), "let the old cluster return");
+            if (fixture.etcd.servingClusters().size() > 1) {
+                for (SimulatedHost observer : fixture.hosts) {
+                    assertNotEquals(
+                            Verdict.HEALTHY,
+                            observer.call(api -> api.health().freshHealth().cluster().verdict()).orElseThrow(),
+                            observer.name() + " does not report the second cluster");
+                }
+            }
+        }
+
+        private List<Long> revisions(Predicate<AcknowledgedWrite> filter) {
+            return fixture.clients.acknowledged().stream().filter(filter).map(AcknowledgedWrite::revision).toList();
+        }
+    }
+
+    static void scenario(Scheduler scheduler) throws Exception {
+        new Outage(scheduler).run();
+    }
+
+    @Test
+    void randomOutage_keepsAllWritesOrChangesNothing() {
+        Scheduler.runMany(4, RebuildSimulationTest::scenario);
+    }
+}

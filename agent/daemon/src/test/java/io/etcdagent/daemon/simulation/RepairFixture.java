@@ -1,0 +1,107 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.daemon.http.ApiException;
+import java.util.function.BooleanSupplier;
+import io.etcdagent.daemon.http.Caller;
+import java.time.Duration;
+import io.etcdagent.protocol.GateId;
+import java.util.stream.IntStream;
+import java.util.List;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationView;
+import java.util.Optional;
+import io.etcdagent.protocol.Phase;
+import java.util.Random;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.http.Role;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+/** A running cluster with agents and writing clients, for the scenarios that focus on one kind of repair. */
+final class RepairFixture {
+
+    static final String TOKEN = "production";
+
+    private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
+
+    /** Exceeds the verify timeout and the rescue timer together. */
+    private static final Duration TIMEOUT = Duration.ofMinutes(30);
+
+    /** Exceeds the time for which etcd rejects a membership change after a member has connected. */
+    private static final Duration SETTLE_TIME = Duration.ofSeconds(20);
+
+    final Scheduler scheduler;
+    final Random random;
+    final SimulatedEtcd etcd;
+    final SimulatedClients clients;
+    final List<SimulatedHost> hosts;
+
+    /** Creates a cluster whose size is one of the given ones. */
+    RepairFixture(Scheduler scheduler, int... sizes) {
+        this.scheduler = scheduler;
+        random = scheduler.random();
+        etcd = new SimulatedEtcd(scheduler);
+        List<String> names = IntStream.rangeClosed(1, sizes[random.nextInt(sizes.length)])
+                .mapToObj(number -> "host" + number)
+                .toList();
+        hosts = SimulatedHost.createCluster(scheduler, etcd, names, settings -> settings.withToken(TOKEN));
+        clients = new SimulatedClients(scheduler, etcd);
+        assertTrue(clients.write(names.get(0)).isPresent());
+        clients.start(Duration.ofSeconds(3));
+        settle();
+    }
+
+    static OperationRequest overriding(GateId gate, OperationRequest request) {
+        return request.withOverrides(List.of(gate.wireName())).withReason("simulated");
+    }
+
+    <T> T pick(List<T> choices) {
+        return choices.get(random.nextInt(choices.size()));
+    }
+
+    EtcdNode node(SimulatedHost host) {
+        return etcd.node(host.name());
+    }
+
+    void settle() {
+        scheduler.sleep(SETTLE_TIME, "settle");
+    }
+
+    /** Submits a request, and returns the ID of the operation unless the request is rejected. */
+    Optional<String> submit(SimulatedHost host, OperationRequest request) {
+        try {
+            return host.call(api -> api.operations().start(request, Optional.empty(), OPERATOR)).map(OperationView::id);
+        } catch (ApiException | RequestRefusedException e) {
+            scheduler.record("rejected:", e);
+            return Optional.empty();
+        }
+    }
+
+    /** Returns the latest operation of the host's agent. */
+    OperationView lastOperation(SimulatedHost host) throws ApiException, RequestRefusedException {
+        return host.call(api -> api.operations().operations().get(0)).orElseThrow();
+    }
+
+    /** Waits until the checkpoint of the running operation is in a phase. Returns false if the operation ends first. */
+    boolean awaitPhase(SimulatedHost host, Phase phase) {
+        BooleanSupplier reached = () -> host.checkpoints()
+                .storedCheckpoint()
+                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == phase)
+                .isPresent();
+        scheduler.waitUntil(() -> reached.getAsBoolean() || host.isIdle(), Duration.ofMinutes(2), "await phase", phase);
+        return reached.getAsBoolean();
+    }
+
+    void awaitIdle(SimulatedHost host) {
+        await("the agent on " + host.name() + " is idle", host::isIdle);
+    }
+
+    void await(String description, BooleanSupplier condition) {
+        long deadline = scheduler.deadlineAfter(TIMEOUT);
+        do {
+            assertTrue(scheduler.nanos() < deadline, "timed out waiting until " + description);
+            scheduler.sleep(POLL_INTERVAL, "await:", description);
+        } while (!condition.getAsBoolean());
+    }
+}
