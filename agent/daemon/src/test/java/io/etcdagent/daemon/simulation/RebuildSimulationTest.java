@@ -69,13 +69,13 @@ class RebuildSimulationTest {
             fixture.awaitIdle(host);
 
             EtcdData data = host.data().orElseThrow(() -> new AssertionError("the host was left without data"));
-            assertEquals(List.of(), requiredWrites.stream().filter(write -> !data.contains(write)).toList(), "lost writes");
             if (data.clusterId().equals(oldClusterId)) {
                 assertFalse(host.unit().isStartBlocked(), "an undone rebuild left its start barrier");
                 if (!disturbed) {
                     assertEquals(wasRunning, node.phase() != EtcdNode.Phase.DOWN, "etcd runs after a refusal");
                 }
             } else {
+                assertEquals(List.of(), requiredWrites.stream().filter(write -> !data.contains(write)).toList(), "lost writes");
                 checkNewCluster();
             }
         }

@@ -360,10 +360,16 @@ final class Scheduler {
     }
 
     Task start(SimulatedTime process, String name, Runnable work) {
+        Task task = startWithoutYield(process, name, work);
+        maybeYield();
+        return task;
+    }
+
+    /** Like {@link #start}, but can be called from a scheduled action. */
+    Task startWithoutYield(SimulatedTime process, String name, Runnable work) {
         Task task = new Task(process, name, work);
         tasks.add(task);
         record("start thread", task.name);
-        maybeYield();
         return task;
     }
 

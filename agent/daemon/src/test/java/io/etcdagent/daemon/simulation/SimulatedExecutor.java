@@ -16,7 +16,8 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Runs the tasks of {@code invokeAll} on the calling thread, in a seeded random order. Separate threads could produce
- * the same order, but the context switches would cost more than the tasks.
+ * the same order, but the context switches would cost more than the tasks. If a task is slow, the remaining ones get
+ * their own threads, so that they do not miss a deadline that they would meet in a real pool.
  */
 final class SimulatedExecutor extends AbstractExecutorService {
 
@@ -32,12 +33,15 @@ final class SimulatedExecutor extends AbstractExecutorService {
         }
     }
 
-    private final Time time;
-    private final Random random;
+    /** Longer than the calls to healthy members usually take together, and much shorter than their timeout. */
+    private static final Duration MAX_QUEUE_TIME = Duration.ofMillis(700);
 
-    SimulatedExecutor(Time time, Random random) {
+    private final SimulatedTime time;
+    private final Scheduler scheduler;
+
+    SimulatedExecutor(SimulatedTime time, Scheduler scheduler) {
         this.time = time;
-        this.random = random;
+        this.scheduler = scheduler;
     }
 
     /** Runs the task at once, because the caller could not wait for another thread through its {@code Time}. */
@@ -54,15 +58,24 @@ final class SimulatedExecutor extends AbstractExecutorService {
         for (Callable<T> task : tasks) {
             calls.add(new Call<>(task, new CompletableFuture<>()));
         }
-        List<Call<T>> shuffled = new ArrayList<>(calls);
-        Collections.shuffle(shuffled, random);
-        for (Call<T> call : shuffled) {
-            if (deadline.isExpired() || Thread.currentThread().isInterrupted()) {
-                call.future().cancel(true);
-            } else {
-                call.run();
-            }
+        List<Call<T>> pending = new ArrayList<>(calls);
+        Collections.shuffle(pending, scheduler.random());
+        List<Scheduler.Task> threads = new ArrayList<>();
+        if (pending.size() > 1) {
+            scheduler.schedule(MAX_QUEUE_TIME, () -> {
+                pending.forEach(call -> threads.add(scheduler.startWithoutYield(time, "pool", call::run)));
+                pending.clear();
+            });
         }
+        while (!pending.isEmpty() && !deadline.isExpired() && !Thread.currentThread().isInterrupted()) {
+            pending.remove(0).run();
+        }
+        pending.clear();
+        if (!threads.isEmpty() && !Thread.currentThread().isInterrupted()) {
+            scheduler.waitUntil(() -> threads.stream().allMatch(Scheduler.Task::hasEnded), deadline.remaining(), "await the pool");
+        }
+        calls.forEach(call -> call.future().cancel(true));
+        threads.forEach(Scheduler.Task::interrupt);
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }

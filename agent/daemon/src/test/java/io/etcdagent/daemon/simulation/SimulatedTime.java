@@ -95,9 +95,9 @@ final class SimulatedTime implements Time {
         };
     }
 
-    /** Returns an executor that runs its tasks on the calling thread. */
+    /** Returns an executor that runs its tasks on the calling thread unless they are slow. */
     ExecutorService executor() {
-        return new SimulatedExecutor(this, scheduler.random());
+        return new SimulatedExecutor(this, scheduler);
     }
 
     @Override
