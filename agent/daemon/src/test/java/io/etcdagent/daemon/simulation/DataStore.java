@@ -18,6 +18,11 @@ interface DataStore {
 
     Condition condition();
 
+    /** Returns the free space of the volume in bytes. */
+    default long freeBytes() {
+        return Long.MAX_VALUE;
+    }
+
     /** Returns the data, or empty if the directory has no WAL. */
     Optional<EtcdData> read();
 

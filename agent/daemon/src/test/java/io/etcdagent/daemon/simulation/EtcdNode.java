@@ -340,9 +340,13 @@ final class EtcdNode {
                     .changesSince(before.revision())
                     .forEach(keys -> watches.forEach(watch -> watch.enqueue(keys)));
         }
-        if (entry.index() % ENTRIES_PER_SPACE_CHECK == 0 && isDiskFull()) {
-            schedule(Duration.ZERO, () -> exitWith(new EtcdExit(Cause.DISK_FULL, Bootstrap.NO_SPACE_LEFT)));
+        if (entry.index() % ENTRIES_PER_SPACE_CHECK == 0 && current.store().condition() == DataStore.Condition.FULL) {
+            schedule(Duration.ZERO, this::exitOnFullDisk);
         }
+    }
+
+    private void exitOnFullDisk() {
+        exitWith(new EtcdExit(Cause.DISK_FULL, Bootstrap.NO_SPACE_LEFT));
     }
 
     private void save(EtcdData newData) {
@@ -353,20 +357,20 @@ final class EtcdNode {
 
     // Requests, for EtcdServer and SimulatedWatch
 
-    boolean isDiskFull() {
-        return current.store().condition() == DataStore.Condition.FULL;
-    }
-
     boolean exceedsQuota() {
         long quota = current.settings().quotaBytes();
         return quota > 0 && runningData().dbSize() >= quota;
     }
 
-    /** Starts to rewrite the database file. The member serves no requests until it has finished. */
+    /**
+     * Starts to rewrite the database file. The member serves no requests until it has finished, and exits if there is no
+     * room for the copy.
+     */
     void defragment() {
         Duration duration = scheduler.randomLogDuration(MAX_DEFRAGMENT_TIME);
         busyUntilNanos = scheduler.deadlineAfter(duration);
-        schedule(duration, () -> save(runningData().defragmented()));
+        boolean hasRoom = runningData().dbSizeInUse() <= current.store().freeBytes();
+        schedule(duration, hasRoom ? () -> save(runningData().defragmented()) : this::exitOnFullDisk);
     }
 
     boolean isDefragmenting() {

@@ -208,13 +208,6 @@ record EtcdServer(EtcdNode node, Scheduler scheduler, Raft raft) {
         leader.commit(leader.state().withoutAlarm(alarm), false);
     }
 
-    void defragment() throws RejectedException {
-        if (node.isDiskFull()) {
-            throw new RejectedException(Kind.UNREACHABLE, Bootstrap.NO_SPACE_LEFT);
-        }
-        node.defragment();
-    }
-
     void moveLeader(MemberId target) throws RejectedException, StalledException {
         Leader leader = node.leader()
                 .filter(current -> current.node() == node)

@@ -1,14 +1,15 @@
 package io.etcdagent.daemon.simulation;
 
-import java.util.function.BooleanSupplier;
-import java.util.stream.Collectors;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
-import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.etcd.MemberId;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
+import java.util.stream.Collectors;
+
 /**
  * The ordering rules of {@code MemberReplacement}, checked against the members and the disk of the host that joins.
  * Some of them compare the current state with an earlier one, which the checks therefore remember.
@@ -39,7 +40,9 @@ final class JoinPathInvariants {
 
     void register() {
         addInvariant("the unit never bootstraps", this::hasClusterData);
-        addInvariant("the unit never runs beside the staging etcd", () -> !unitProcess.isListening() || !host.programs().isStagingEtcdRunning());
+        addInvariant(
+                "the unit never runs beside the staging etcd",
+                () -> !unitProcess.isListening() || !host.programs().isStagingEtcdRunning());
         addInvariant("the old data stays in place until the new data is complete", this::isDataReplacedInOrder);
         addInvariant("a member never loses its log", this::isEveryLogKept);
         addInvariant("a member becomes a voter only after its unit has joined", this::hasEveryVoterJoined);
@@ -61,11 +64,16 @@ final class JoinPathInvariants {
     }
 
     private boolean hasClusterData() {
-        return !unitProcess.isListening() || unitProcess.runningData().contains(fixture.clients.acknowledged().get(0));
+        return !unitProcess.isListening()
+                || unitProcess
+                        .runningData()
+                        .contains(fixture.clients.acknowledged().get(0));
     }
 
     private boolean isDataReplacedInOrder() {
-        if (oldDataOwner.isEmpty() || oldDataReplaced || host.data().map(EtcdData::memberId).equals(oldDataOwner)) {
+        if (oldDataOwner.isEmpty()
+                || oldDataReplaced
+                || host.data().map(EtcdData::memberId).equals(oldDataOwner)) {
             return true;
         }
         oldDataReplaced = true;
@@ -73,7 +81,10 @@ final class JoinPathInvariants {
                 .filter(copy -> copy.path().endsWith(".wal"))
                 .map(SimulatedHost.DataCopy::data)
                 .anyMatch(data -> !originalMembers.contains(data.memberId())
-                        && data.membership().find(data.memberId()).filter(Member::isStarted).isPresent());
+                        && data.membership()
+                                .find(data.memberId())
+                                .filter(Member::isStarted)
+                                .isPresent());
     }
 
     private boolean isEveryLogKept() {
@@ -94,7 +105,8 @@ final class JoinPathInvariants {
         }
         return fixture.etcd.servingClusters().stream()
                 .flatMap(cluster -> cluster.data().members().voters().stream())
-                .filter(voter -> voter.peerUrls().contains(unitProcess.settings().peerUrl()))
+                .filter(voter ->
+                        voter.peerUrls().contains(unitProcess.settings().peerUrl()))
                 .allMatch(voter -> originalMembers.contains(voter.id()) || readyMembers.contains(voter.id()));
     }
 
@@ -102,7 +114,8 @@ final class JoinPathInvariants {
         for (ServingCluster cluster : fixture.etcd.servingClusters()) {
             Set<MemberId> previous = knownMembers;
             knownMembers = memberIds(cluster.data());
-            if (!knownMembers.equals(previous) && cluster.data().keys(SimulatedAgent.KEYS.disruption()).isEmpty()) {
+            if (!knownMembers.equals(previous)
+                    && cluster.data().keys(SimulatedAgent.KEYS.disruption()).isEmpty()) {
                 return false;
             }
         }
@@ -113,6 +126,7 @@ final class JoinPathInvariants {
     boolean isOldDataKept() {
         return oldDataOwner.isEmpty()
                 || host.allCopies().stream()
-                        .anyMatch(copy -> copy.path().endsWith(".wal") && copy.data().memberId().equals(oldDataOwner.get()));
+                        .anyMatch(copy -> copy.path().endsWith(".wal")
+                                && copy.data().memberId().equals(oldDataOwner.get()));
     }
 }

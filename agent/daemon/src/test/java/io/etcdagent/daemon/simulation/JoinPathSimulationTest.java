@@ -1,19 +1,19 @@
 package io.etcdagent.daemon.simulation;
 
-import java.util.ArrayList;
-import java.time.Duration;
-import io.etcdagent.protocol.GateId;
-import java.util.List;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.Phase;
-import java.util.Random;
-import org.junit.jupiter.api.Test;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Phase;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
 
 /**
  * Recovers or joins a host while faults strike in random phases of the operation. The {@link JoinPathInvariants} must
@@ -22,7 +22,14 @@ import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 class JoinPathSimulationTest {
 
     private static final List<Phase> PHASES = List.of(
-            Phase.REMOVE, Phase.ADD, Phase.BOOTSTRAP, Phase.MOVE_ASIDE, Phase.START, Phase.CATCH_UP, Phase.PROMOTE, Phase.VERIFY);
+            Phase.REMOVE,
+            Phase.ADD,
+            Phase.BOOTSTRAP,
+            Phase.MOVE_ASIDE,
+            Phase.START,
+            Phase.CATCH_UP,
+            Phase.PROMOTE,
+            Phase.VERIFY);
 
     private static final int MAX_ATTEMPTS = 10;
 
@@ -69,7 +76,9 @@ class JoinPathSimulationTest {
             switch (situation) {
                 case WIPED, STOPPED -> targets.add(last);
                 case TWO_WIPED -> targets.addAll(List.of(last, fixture.hosts.get(3)));
-                default -> targets.add(SimulatedHost.createSpare(scheduler, fixture.etcd, NodeSettings.of("spare", List.of("spare"))));
+                default ->
+                    targets.add(SimulatedHost.createSpare(
+                            scheduler, fixture.etcd, NodeSettings.of("spare", List.of("spare"))));
             }
             host = targets.get(0);
             for (SimulatedHost target : targets) {
@@ -88,7 +97,8 @@ class JoinPathSimulationTest {
 
         private OperationRequest request() {
             OperationRequest recover = OperationRequest.of(OperationKind.RECOVER);
-            OperationRequest join = OperationRequest.of(OperationKind.JOIN).withEndpoint(peer.agentEndpoint().toString());
+            OperationRequest join = OperationRequest.of(OperationKind.JOIN)
+                    .withEndpoint(peer.agentEndpoint().toString());
             OperationRequest replace = isMember(lastId) ? join.withMember(last.name()) : join;
             return switch (situation) {
                 case WIPED, TWO_WIPED -> recover;
@@ -105,7 +115,10 @@ class JoinPathSimulationTest {
 
         private boolean isVoter(SimulatedHost target) {
             EtcdNode node = fixture.node(target);
-            return node.hasQuorum() && node.runningData().membership().isVoter(node.runningData().memberId());
+            return node.hasQuorum()
+                    && node.runningData()
+                            .membership()
+                            .isVoter(node.runningData().memberId());
         }
 
         private void run() {
@@ -128,7 +141,11 @@ class JoinPathSimulationTest {
 
             assertTrue(invariants.isOldDataKept(), "the old data was deleted");
             assertEquals(List.of(), fixture.clients.missingFrom(host.data().orElseThrow()));
-            fixture.await("the record is removed", () -> fixture.etcd.committedKeys(SimulatedAgent.KEYS.disruption()).isEmpty());
+            fixture.await(
+                    "the record is removed",
+                    () -> fixture.etcd
+                            .committedKeys(SimulatedAgent.KEYS.disruption())
+                            .isEmpty());
         }
 
         private void addSituationInvariant() {
@@ -136,7 +153,12 @@ class JoinPathSimulationTest {
                 int size = fixture.hosts.size();
                 scheduler.addInvariant(
                         "a live member is removed only after its replacement has become a voter",
-                        () -> fixture.node(peer).data().orElseThrow().membership().countVoters(voter -> true) >= size);
+                        () -> fixture.node(peer)
+                                        .data()
+                                        .orElseThrow()
+                                        .membership()
+                                        .countVoters(voter -> true)
+                                >= size);
             } else if (host == last) {
                 boolean[] verified = {false};
                 scheduler.addInvariant("a snapshot is saved before the dead member is removed", () -> {
@@ -168,7 +190,7 @@ class JoinPathSimulationTest {
             boolean guarded = phase != Phase.REMOVE;
             host.unit().setEnabled(guarded);
             do {
-                scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(5)), "let the operation run");
+                fixture.runBriefly();
                 switch (random.nextInt(12)) {
                     case 0, 1 -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(7)));
                     case 2 -> host.reboot();
@@ -214,7 +236,8 @@ class JoinPathSimulationTest {
     }
 
     static void revivedMemberScenario(Scheduler scheduler) {
-        new Repair(scheduler, scheduler.random().nextBoolean() ? Situation.STOPPED : Situation.REPLACE_DEAD).reviveBeforeRemoval();
+        new Repair(scheduler, scheduler.random().nextBoolean() ? Situation.STOPPED : Situation.REPLACE_DEAD)
+                .reviveBeforeRemoval();
     }
 
     @Test

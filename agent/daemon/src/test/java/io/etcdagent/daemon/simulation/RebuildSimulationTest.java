@@ -1,23 +1,23 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.etcd.ClusterId;
-import java.util.Collections;
-import java.time.Duration;
-import io.etcdagent.protocol.GateId;
-import java.util.List;
-import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.Phase;
-import java.util.function.Predicate;
-import java.util.Random;
-import org.junit.jupiter.api.Test;
-import io.etcdagent.protocol.Verdict;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Verdict;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Random;
+import java.util.function.Predicate;
+import org.junit.jupiter.api.Test;
 
 /**
  * Requests a rebuild on a random survivor of a random outage, which may be the wrong thing to do. The operator confirms
@@ -61,6 +61,9 @@ class RebuildSimulationTest {
             }
             loseQuorum();
             boolean wasRunning = node.phase() != EtcdNode.Phase.DOWN;
+            host.unit()
+                    .onAgentStart(() ->
+                            assertTrue(wasRunning || !hasOldData(), "the agent starts a member that it found stopped"));
             fixture.submit(host, request());
             boolean disturbed = random.nextBoolean() && injectFault();
             fixture.awaitIdle(host);
@@ -69,26 +72,40 @@ class RebuildSimulationTest {
             fixture.awaitIdle(host);
 
             EtcdData data = host.data().orElseThrow(() -> new AssertionError("the host was left without data"));
-            if (data.clusterId().equals(oldClusterId)) {
+            if (hasOldData()) {
                 assertFalse(host.unit().isStartBlocked(), "an undone rebuild left its start barrier");
                 if (!disturbed) {
                     assertEquals(wasRunning, node.phase() != EtcdNode.Phase.DOWN, "etcd runs after a refusal");
                 }
             } else {
-                assertEquals(List.of(), requiredWrites.stream().filter(write -> !data.contains(write)).toList(), "lost writes");
+                assertEquals(
+                        List.of(),
+                        requiredWrites.stream()
+                                .filter(write -> !data.contains(write))
+                                .toList(),
+                        "lost writes");
                 checkNewCluster();
             }
         }
 
+        private boolean hasOldData() {
+            return host.data()
+                    .filter(data -> data.clusterId().equals(oldClusterId))
+                    .isPresent();
+        }
+
         private static OperationRequest request() {
-            return RepairFixture.overriding(GateId.MEMBERS_LOST, OperationRequest.of(OperationKind.REBUILD).withCluster(RepairFixture.TOKEN));
+            return RepairFixture.overriding(
+                    GateId.MEMBERS_LOST,
+                    OperationRequest.of(OperationKind.REBUILD).withCluster(RepairFixture.TOKEN));
         }
 
         /** The cluster is healthy, but rejects this agent. */
         private void rebuildDespiteQuorum() {
             fixture.clients.stop();
             fixture.settle();
-            fixture.etcd.setAccess(host.name(), fixture.pick(List.of(ClientAccess.TLS_REJECTED, ClientAccess.WRONG_PASSWORD)));
+            fixture.etcd.setAccess(
+                    host.name(), fixture.pick(List.of(ClientAccess.TLS_REJECTED, ClientAccess.WRONG_PASSWORD)));
             int epoch = node.epoch();
             List<String> overrides = List.of(GateId.MEMBERS_LOST.wireName(), GateId.LATEST_DATA.wireName());
             fixture.submit(host, request().withOverrides(overrides));
@@ -104,7 +121,11 @@ class RebuildSimulationTest {
             } else if (lagging) {
                 host.unit().stopByHand();
             }
-            scheduler.sleep(scheduler.randomDuration(Duration.ofSeconds(5), HIGH_WATER_DELAY.multipliedBy(lagging ? 2 : 0).plusSeconds(10)), "write");
+            scheduler.sleep(
+                    scheduler.randomDuration(
+                            Duration.ofSeconds(5),
+                            HIGH_WATER_DELAY.multipliedBy(lagging ? 2 : 0).plusSeconds(10)),
+                    "write");
             long recordedUntil = unnoticed ? 0 : scheduler.nanos() - HIGH_WATER_DELAY.toNanos();
             fixture.clients.write(host.name());
             // A power failure at this moment leaves the last write only in the WAL.
@@ -122,22 +143,25 @@ class RebuildSimulationTest {
             fixture.settle();
             requiredWrites = fixture.clients.acknowledged().stream()
                     .filter(write -> write.atNanos() < recordedUntil
-                            || survivors.stream().anyMatch(survivor -> survivor.data().orElseThrow().contains(write)))
+                            || survivors.stream()
+                                    .anyMatch(survivor ->
+                                            survivor.data().orElseThrow().contains(write)))
                     .toList();
         }
 
         /** Returns false if the rebuild ends before the fault. */
         private boolean injectFault() {
-            if (!fixture.awaitPhase(host, fixture.pick(List.of(Phase.STOP, Phase.MOVE_ASIDE, Phase.MOVE_ASIDE, Phase.START)))) {
+            if (!fixture.awaitPhase(
+                    host, fixture.pick(List.of(Phase.STOP, Phase.MOVE_ASIDE, Phase.MOVE_ASIDE, Phase.START)))) {
                 return false;
             }
-            scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(3)), "let the rebuild run");
+            fixture.runBriefly();
             switch (random.nextInt(4)) {
                 case 0 -> host.reboot();
                 case 1 -> host.crashBeforeFileChange(Area.DATA, 1 + random.nextInt(15), random.nextBoolean());
                 default -> {
                     host.crash(Duration.ofMinutes(2));
-                    if (!host.unit().isStartBlocked() && host.data().orElseThrow().clusterId().equals(oldClusterId)) {
+                    if (!host.unit().isStartBlocked() && hasOldData()) {
                         restoreOldQuorum();
                     }
                 }
@@ -159,19 +183,23 @@ class RebuildSimulationTest {
                 fixture.settle();
             }
             if (withLocalMember) {
-                requiredWrites = fixture.clients.acknowledged().stream().filter(host.data().orElseThrow()::contains).toList();
+                requiredWrites = fixture.clients.acknowledged().stream()
+                        .filter(host.data().orElseThrow()::contains)
+                        .toList();
             }
             if (!fixture.etcd.servingClusters().isEmpty()) {
                 scheduler.addInvariant(
                         "no cluster is created while the old one serves",
-                        () -> !node.isListening() || node.runningData().clusterId().equals(oldClusterId));
+                        () -> !node.isListening()
+                                || node.runningData().clusterId().equals(oldClusterId));
             }
         }
 
         private void checkNewCluster() throws Exception {
             fixture.await("the new cluster serves", node::hasQuorum);
             assertTrue(
-                    host.allCopies().stream().anyMatch(copy -> copy.data().clusterId().equals(oldClusterId)),
+                    host.allCopies().stream()
+                            .anyMatch(copy -> copy.data().clusterId().equals(oldClusterId)),
                     "the old data was deleted");
             List<Long> oldRevisions = revisions(write -> write.clusterId().equals(oldClusterId));
             List<Long> newRevisions = revisions(write -> !write.clusterId().equals(oldClusterId));
@@ -185,14 +213,19 @@ class RebuildSimulationTest {
                 for (SimulatedHost observer : fixture.hosts) {
                     assertNotEquals(
                             Verdict.HEALTHY,
-                            observer.call(api -> api.health().freshHealth().cluster().verdict()).orElseThrow(),
+                            observer.call(api ->
+                                            api.health().freshHealth().cluster().verdict())
+                                    .orElseThrow(),
                             observer.name() + " does not report the second cluster");
                 }
             }
         }
 
         private List<Long> revisions(Predicate<AcknowledgedWrite> filter) {
-            return fixture.clients.acknowledged().stream().filter(filter).map(AcknowledgedWrite::revision).toList();
+            return fixture.clients.acknowledged().stream()
+                    .filter(filter)
+                    .map(AcknowledgedWrite::revision)
+                    .toList();
         }
     }
 

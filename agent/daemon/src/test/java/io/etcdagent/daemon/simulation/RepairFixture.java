@@ -1,21 +1,23 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.protocol.OperationState;
-import io.etcdagent.daemon.http.ApiException;
-import java.util.function.BooleanSupplier;
-import io.etcdagent.daemon.http.Caller;
-import java.time.Duration;
-import io.etcdagent.protocol.GateId;
-import java.util.stream.IntStream;
-import java.util.List;
-import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationView;
-import java.util.Optional;
-import io.etcdagent.protocol.Phase;
-import java.util.Random;
-import io.etcdagent.daemon.operation.RequestRefusedException;
-import io.etcdagent.daemon.http.Role;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.http.ApiException;
+import io.etcdagent.daemon.http.Caller;
+import io.etcdagent.daemon.http.Role;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Random;
+import java.util.function.BooleanSupplier;
+import java.util.function.UnaryOperator;
+import java.util.stream.IntStream;
 
 /** A running cluster with agents and writing clients, for the scenarios that focus on one kind of repair. */
 final class RepairFixture {
@@ -39,13 +41,18 @@ final class RepairFixture {
 
     /** Creates a cluster whose size is one of the given ones. */
     RepairFixture(Scheduler scheduler, int... sizes) {
+        this(scheduler, UnaryOperator.identity(), sizes);
+    }
+
+    RepairFixture(Scheduler scheduler, UnaryOperator<NodeSettings> customizer, int... sizes) {
         this.scheduler = scheduler;
         random = scheduler.random();
         etcd = new SimulatedEtcd(scheduler);
         List<String> names = IntStream.rangeClosed(1, sizes[random.nextInt(sizes.length)])
                 .mapToObj(number -> "host" + number)
                 .toList();
-        hosts = SimulatedHost.createCluster(scheduler, etcd, names, settings -> settings.withToken(TOKEN));
+        hosts = SimulatedHost.createCluster(
+                scheduler, etcd, names, settings -> customizer.apply(settings.withToken(TOKEN)));
         clients = new SimulatedClients(scheduler, etcd);
         assertTrue(clients.write(names.get(0)).isPresent());
         clients.start(Duration.ofSeconds(3));
@@ -71,7 +78,8 @@ final class RepairFixture {
     /** Submits a request, and returns the ID of the operation unless the request is rejected. */
     Optional<String> submit(SimulatedHost host, OperationRequest request) {
         try {
-            return host.call(api -> api.operations().start(request, Optional.empty(), OPERATOR)).map(OperationView::id);
+            return host.call(api -> api.operations().start(request, Optional.empty(), OPERATOR))
+                    .map(OperationView::id);
         } catch (ApiException | RequestRefusedException e) {
             scheduler.record("rejected:", e);
             return Optional.empty();
@@ -91,6 +99,17 @@ final class RepairFixture {
                 .isPresent();
         scheduler.waitUntil(() -> reached.getAsBoolean() || host.isIdle(), Duration.ofMinutes(2), "await phase", phase);
         return reached.getAsBoolean();
+    }
+
+    /** Lets an operation run for a random time, or until one of the next changes to a process or its data. */
+    void runBriefly() {
+        Duration duration = scheduler.randomLogDuration(Duration.ofSeconds(5));
+        if (random.nextBoolean()) {
+            scheduler.sleep(duration, "let the operation run");
+        } else {
+            long target = etcd.changeCount() + 1 + random.nextInt(3);
+            scheduler.waitUntil(() -> etcd.changeCount() >= target, Duration.ofSeconds(5), "await a change");
+        }
     }
 
     void awaitIdle(SimulatedHost host) {

@@ -45,7 +45,13 @@ class SafetyRulesTest {
         AGENTS,
         RARE_FAULTS,
         HARMFUL_START,
-        LOCK;
+        LOCK,
+        JOIN_PATH,
+        REVIVED_MEMBER,
+        REBUILD,
+        EMPTY_DIRECTORY,
+        LARGE_DATABASE,
+        LEARNER;
 
         private Scheduler.Scenario scenario() {
             return switch (this) {
@@ -53,6 +59,12 @@ class SafetyRulesTest {
                 case RARE_FAULTS -> AgentSimulationTest::rareFaultsScenario;
                 case HARMFUL_START -> AgentSimulationTest::harmfulStartScenario;
                 case LOCK -> RestartLockSimulationTest::scenario;
+                case JOIN_PATH -> JoinPathSimulationTest::scenario;
+                case REVIVED_MEMBER -> JoinPathSimulationTest::revivedMemberScenario;
+                case REBUILD -> RebuildSimulationTest::scenario;
+                case EMPTY_DIRECTORY -> UnusualMemberSimulationTest::emptyDirectoryScenario;
+                case LARGE_DATABASE -> UnusualMemberSimulationTest::largeDatabaseScenario;
+                case LEARNER -> UnusualMemberSimulationTest::learnerScenario;
             };
         }
     }
@@ -216,8 +228,186 @@ class SafetyRulesTest {
             new Rule(
                     "an expired recheck is repeated",
                     Simulation.AGENTS,
+                    new Mutation("operation/SafeStop", "isExpired(checkDeadline) || isExpired(stopDeadline)", "false")),
+
+            // The order of the steps in a recovery or a join.
+            new Rule(
+                    "the start is blocked before the members change",
+                    Simulation.JOIN_PATH,
                     new Mutation(
-                            "operation/SafeStop", "isExpired(checkDeadline) || isExpired(stopDeadline)", "false")));
+                            "operation/replace/MemberReplacement",
+                            "stopAndBlockStart(data, blockReason()); removeDeadMember();",
+                            "removeDeadMember();"),
+                    new Mutation(
+                            "operation/replace/MemberReplacement",
+                            "data.readMetadata().isEmpty() && data.startBlockReason().isEmpty()",
+                            "false")),
+            new Rule(
+                    "a snapshot is saved before the dead member is removed",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "operation/replace/RecoverOperation",
+                            "blockStartIfEmpty(); takeSnapshot();",
+                            "blockStartIfEmpty();")),
+            new Rule(
+                    "the record is held while the members change",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "operation/replace/MemberReplacement", "run.takeOverRecord();", "run.removeRecord();")),
+            new Rule(
+                    "the dead member is removed before the new one is added",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "operation/replace/MemberReplacement",
+                            "removeDeadMember(); advanceDurably(",
+                            "advanceDurably(")),
+            new Rule(
+                    "a live member is removed after its replacement is promoted",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "operation/replace/JoinOperation",
+                            "new ReplacementPlan(plan.deadMember()",
+                            "new ReplacementPlan(Optional.ofNullable(plan.replaced())")),
+            new Rule(
+                    "a new member is added as a learner",
+                    Simulation.JOIN_PATH,
+                    new Mutation("operation/replace/MemberReplacement", "extension.addsLearner(context);", "false;")),
+            new Rule(
+                    "an interrupted learner is removed before its data is deleted",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "operation/replace/MemberReplacement",
+                            "removeInterruptedLearner(data);",
+                            "data.deleteStaging();")),
+            new Rule(
+                    "the old data is moved aside after the new data is complete",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "operation/replace/MemberReplacement",
+                            "extension.beforeBootstrap();",
+                            "extension.beforeBootstrap(); data.moveAside(run.checkpoint().oldDataSuffix());")),
+            new Rule(
+                    "the installation is checkpointed after the new data is complete",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "operation/replace/MemberReplacement",
+                            "advanceDurably(Phase.BOOTSTRAP,",
+                            "advanceDurably(Phase.MOVE_ASIDE,")),
+            new Rule(
+                    "the start barrier is removed after the new data is in place",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "storage/DataDirectory",
+                            "moveAside(suffix); new AtomicFile(",
+                            "moveAside(suffix); unblockStart(); new AtomicFile(")),
+            new Rule(
+                    "a rename is synced before the next step",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "storage/DataDirectory",
+                            "AtomicFile.syncParent(target); AtomicFile.syncParent(source);",
+                            "")),
+            new Rule(
+                    "the old data is not deleted",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "storage/DataDirectory",
+                            "rename(member(), unusedPath(directory.resolve(MEMBER + \".\" + suffix)));",
+                            "deleteRecursively(member());")),
+            new Rule(
+                    "a learner is promoted after its unit has caught up",
+                    Simulation.JOIN_PATH,
+                    new Mutation("operation/replace/MemberReplacement", "awaitCaughtUp(memberStart);", "")),
+            new Rule(
+                    "a resumed recovery checks that the member is still dead",
+                    Simulation.REVIVED_MEMBER,
+                    new Mutation(
+                            "operation/replace/RecoverOperation",
+                            "phase == Phase.REMOVE ? recheckRemoval() : Optional.empty()",
+                            "Optional.empty()")),
+            new Rule(
+                    "a resumed join checks that the member is still dead",
+                    Simulation.REVIVED_MEMBER,
+                    new Mutation("operation/replace/JoinOperation", "if (runningMember.isPresent())", "if (false)")),
+            new Rule(
+                    "a recovery needs only a quorum of healthy voters",
+                    Simulation.JOIN_PATH,
+                    new Mutation(
+                            "gates/RecoverGates",
+                            "if (others.hasQuorum())",
+                            "if (others.hasQuorum() && others.describeUnhealthyVoters().isEmpty())")),
+
+            // The rebuild.
+            new Rule(
+                    "running voters prevent a rebuild even if they reject the agent",
+                    Simulation.REBUILD,
+                    new Mutation("gates/RebuildGates", "runningVoters >= context.quorum()", "false")),
+            new Rule(
+                    "a rebuild from data behind the high-water mark is refused",
+                    Simulation.REBUILD,
+                    new Mutation("gates/RebuildGates", "if (lag.entries() > 0)", "if (false)")),
+            new Rule(
+                    "a rebuild is refused while a survivor does not report its data",
+                    Simulation.REBUILD,
+                    new Mutation("gates/RebuildGates", "peer.isAliveButUnresponsive() ||", "")),
+            new Rule(
+                    "a rebuild is refused while writes are only in the WAL",
+                    Simulation.REBUILD,
+                    new Mutation("gates/RebuildGates", "backlog.committed() == 0", "true")),
+            new Rule(
+                    "a resumed rebuild checks its gates again",
+                    Simulation.REBUILD,
+                    new Mutation(
+                            "operation/replace/RebuildOperation",
+                            "requireGates(manifest.parameters(), Optional.of(manifest.preStopState()));",
+                            "")),
+            new Rule(
+                    "a rebuild is abandoned if etcd has run since the restore",
+                    Simulation.REBUILD,
+                    new Mutation(
+                            "operation/replace/RebuildOperation",
+                            "!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())",
+                            "false")),
+            new Rule(
+                    "an undone rebuild does not start a member that was down",
+                    Simulation.REBUILD,
+                    new Mutation("operation/replace/ReplacementProcedure", "&& !run.wasKeptDown()", "")),
+            new Rule(
+                    "a rebuild bumps the revision",
+                    Simulation.REBUILD,
+                    new Mutation(
+                            "operation/replace/RestoredData", "\"--bump-revision=\" + bump", "\"--bump-revision=0\"")),
+            new Rule(
+                    "a second cluster makes the verdict unhealthy",
+                    Simulation.REBUILD,
+                    new Mutation("cluster/OtherClusters", "view.withOtherClusters(search(view, urls))", "view")),
+
+            // Members in unusual states.
+            new Rule(
+                    "etcd is not started on an empty directory",
+                    Simulation.EMPTY_DIRECTORY,
+                    new Mutation(
+                            "preflight/DataCheck",
+                            "List.of(noData(nextStart, cluster, configuredWal, runningWal))",
+                            "List.of()")),
+            new Rule(
+                    "a defragmentation needs room for a copy",
+                    Simulation.LARGE_DATABASE,
+                    new Mutation(
+                            "operation/maintenance/DefragmentProcedure",
+                            "storage.localFree().get()",
+                            "java.util.OptionalLong.of(Long.MAX_VALUE)")),
+            new Rule(
+                    "a restarted learner passes the start gates",
+                    Simulation.LEARNER,
+                    new Mutation("gates/StartGates", "expectation.allowLearner() && !status", "false && !status")),
+            new Rule(
+                    "a recovered learner is not promoted",
+                    Simulation.LEARNER,
+                    new Mutation(
+                            "operation/replace/ReplacementContext",
+                            "new ReplacementPlan(id, null, entry.learner())",
+                            "new ReplacementPlan(id, null, false)")));
 
     @Test
     void mutations_currentSource_eachMatchesExactlyOnceAndCompiles(@TempDir Path directory) throws IOException {
@@ -281,7 +471,7 @@ class SafetyRulesTest {
         List<String> arguments = new ArrayList<>(List.of(
                 "-proc:none", "-nowarn", "-cp", System.getProperty("java.class.path"), "-d", classes.toString()));
         for (Map.Entry<String, String> source : mutatedSources.entrySet()) {
-            String name = source.getKey().substring(source.getKey().indexOf('/') + 1);
+            String name = source.getKey().substring(source.getKey().lastIndexOf('/') + 1);
             arguments.add(Files.writeString(directory.resolve(name + ".java"), source.getValue())
                     .toString());
         }

@@ -413,7 +413,7 @@ final class SimulatedConnection implements EtcdConnection {
 
     @Override
     public void defragment(Duration timeout) throws EtcdException {
-        run("defragment", Scope.USER_ON_VOTERS, timeout, EtcdServer::defragment);
+        run("defragment", Scope.USER_ON_VOTERS, timeout, server -> server.node().defragment());
     }
 
     @Override

@@ -51,6 +51,11 @@ final class SimulatedDataDirectory implements DataStore {
     }
 
     @Override
+    public long freeBytes() {
+        return disk.volume(SimulatedDisk.Area.DATA).getUsableSpace();
+    }
+
+    @Override
     public Optional<EtcdData> read() {
         return dataIn(walFile);
     }

@@ -1,13 +1,11 @@
 package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.time.Time;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
-import java.util.Random;
 import java.util.concurrent.AbstractExecutorService;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -67,12 +65,15 @@ final class SimulatedExecutor extends AbstractExecutorService {
                 pending.clear();
             });
         }
-        while (!pending.isEmpty() && !deadline.isExpired() && !Thread.currentThread().isInterrupted()) {
+        while (!pending.isEmpty()
+                && !deadline.isExpired()
+                && !Thread.currentThread().isInterrupted()) {
             pending.remove(0).run();
         }
         pending.clear();
         if (!threads.isEmpty() && !Thread.currentThread().isInterrupted()) {
-            scheduler.waitUntil(() -> threads.stream().allMatch(Scheduler.Task::hasEnded), deadline.remaining(), "await the pool");
+            scheduler.waitUntil(
+                    () -> threads.stream().allMatch(Scheduler.Task::hasEnded), deadline.remaining(), "await the pool");
         }
         calls.forEach(call -> call.future().cancel(true));
         threads.forEach(Scheduler.Task::interrupt);

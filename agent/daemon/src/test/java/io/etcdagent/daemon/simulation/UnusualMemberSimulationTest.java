@@ -1,0 +1,92 @@
+package io.etcdagent.daemon.simulation;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** Runs ordinary operations on members in states that random faults do not produce. */
+class UnusualMemberSimulationTest {
+
+    private static OperationState run(RepairFixture fixture, SimulatedHost host, OperationRequest request)
+            throws Exception {
+        fixture.submit(host, request);
+        fixture.awaitIdle(host);
+        return fixture.lastOperation(host).state();
+    }
+
+    /** The data in use is larger than the free disk space. */
+    static void largeDatabaseScenario(Scheduler scheduler) throws Exception {
+        RepairFixture fixture = new RepairFixture(scheduler, settings -> settings.withQuota(-1), 3);
+        SimulatedHost host = fixture.pick(fixture.hosts);
+        long freeBytes = host.disk().volume(SimulatedDisk.Area.DATA).getUsableSpace();
+        assertTrue(fixture.clients.writeLiveData(freeBytes + 1).isPresent());
+        scheduler.addInvariant("no member runs out of disk space", fixture.node(host)::isReady);
+
+        fixture.submit(host, OperationRequest.of(OperationKind.DEFRAGMENT));
+        fixture.awaitIdle(host);
+    }
+
+    @Test
+    void defragment_noRoomForCopy_keepsMemberRunning() {
+        Scheduler.runMany(1, UnusualMemberSimulationTest::largeDatabaseScenario);
+    }
+
+    /** All members are stopped and have lost their data, so any two that start would create an empty cluster. */
+    static void emptyDirectoryScenario(Scheduler scheduler) throws Exception {
+        RepairFixture fixture = new RepairFixture(scheduler, 1, 3);
+        for (SimulatedHost host : fixture.hosts) {
+            host.unit().stopByHand();
+            host.wipeData();
+        }
+        fixture.settle();
+        scheduler.addInvariant(
+                "no empty cluster is created",
+                () -> fixture.etcd.servingClusters().isEmpty());
+
+        fixture.hosts.forEach(host -> fixture.submit(host, OperationRequest.of(OperationKind.START)));
+        fixture.settle();
+    }
+
+    @Test
+    void start_emptyDirectory_createsNoCluster() {
+        Scheduler.runMany(1, UnusualMemberSimulationTest::emptyDirectoryScenario);
+    }
+
+    /** An operator has added a learner that is meant to remain one. It is restarted, and then loses its data. */
+    static void learnerScenario(Scheduler scheduler) throws Exception {
+        RepairFixture fixture = new RepairFixture(scheduler, 3);
+        NodeSettings settings = NodeSettings.of("learner", List.of("host1", "host2", "host3", "learner"))
+                .withExisting(true);
+        fixture.etcd
+                .connections("learner", scheduler.newProcess("etcdctl"))
+                .get(fixture.etcd.endpoint("host1"))
+                .addMember(List.of(settings.peerUrl()), true, Duration.ofSeconds(5));
+        SimulatedHost host = SimulatedHost.createSpare(scheduler, fixture.etcd, settings);
+        host.unit().startByHand();
+        fixture.settle();
+
+        OperationRequest restart =
+                RepairFixture.overriding(GateId.NO_LEARNER_JOINING, OperationRequest.of(OperationKind.RESTART));
+        assertEquals(OperationState.SUCCEEDED, run(fixture, host, restart));
+
+        host.unit().stopByHand();
+        host.wipeData();
+        fixture.settle();
+        assertEquals(OperationState.SUCCEEDED, run(fixture, host, OperationRequest.of(OperationKind.RECOVER)));
+        EtcdData data = host.data().orElseThrow();
+        assertFalse(data.membership().isVoter(data.memberId()), "the learner was promoted");
+    }
+
+    @Test
+    void learner_isRestartedAndRecoveredAsLearner() {
+        Scheduler.runMany(1, UnusualMemberSimulationTest::learnerScenario);
+    }
+}
