@@ -240,8 +240,9 @@ final class DataCheck {
             return List.of(
                     NextStep.manual(check),
                     new NextStep(
-                            "If the files were deleted, the running etcd has the only copy. Save it before you stop etcd",
-                            "etcd-agentctl backup now"),
+                                    "If the files were deleted, the running etcd has the only copy. To save it and stop etcd",
+                                    "etcd-agentctl backup now && systemctl stop " + ShellWords.quote(nextStart.unit()))
+                            .onlyIf(NextStep.Condition.LOSS_ACCEPTED),
                     restore.withPurpose("Then restore that backup"));
         }
         String replace = (running ? "etcd-agentctl stop && " : "") + "etcd-agentctl recover";
