@@ -385,11 +385,12 @@ final class BadDay {
         statistics.record(operator.changes() == 0 ? "end: healthy without a command" : "end: healthy after the advice");
     }
 
-    /** Returns whether a host that is not lost has a data directory or a backup with the data of a member. */
+    /** Returns whether a host that is not lost has a data directory or a backup with a write of a client. */
     private boolean hasCopyOfData() {
         return inventory.hosts().stream()
                 .filter(host -> !inventory.isLost(host.name()))
                 .flatMap(host -> host.allCopies().stream())
+                .filter(copy -> clients.acknowledged().stream().anyMatch(copy.data()::contains))
                 .anyMatch(copy -> copy.path().startsWith(SimulatedDisk.DATA_DIRECTORY + "/member/")
                         || copy.path().startsWith(SimulatedDisk.BACKUP_DIRECTORY));
     }

@@ -443,7 +443,7 @@ final class BadDayInvariants {
 
     private boolean isHealthy(ServingCluster cluster) {
         List<Member> members = cluster.data().members().members();
-        return members.size() == cluster.hosts().size()
+        return members.stream().map(Member::name).allMatch(cluster.hosts()::contains)
                 && members.stream().noneMatch(Member::learner)
                 && cluster.data().alarms().isEmpty();
     }

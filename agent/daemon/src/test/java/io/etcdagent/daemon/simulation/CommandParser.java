@@ -23,14 +23,14 @@ public final class CommandParser {
     private static final Pattern WORD = Pattern.compile("'([^']*)'|(;|&&)|([^\\s;']+)");
     private static final Pattern ASSIGNMENT = Pattern.compile("[A-Z_]+=.*");
     private static final Set<String> INFORMATIONAL_PROGRAMS =
-            Set.of("journalctl", "findmnt", "df", "dmesg", "ss", "ip", "uptime", "etcd-agent", "etcd", "curl");
+            Set.of("journalctl", "findmnt", "df", "dmesg", "ss", "ip", "uptime", "etcd-agent", "etcd", "curl", "ls");
 
     /**
      * One command of a command line.
      *
      * @param requiresSuccess whether it follows {@code &&}, and so runs only if the previous command has succeeded
      */
-    public record Part(Command command, boolean requiresSuccess) {}
+    public record Part(String text, Command command, boolean requiresSuccess) {}
 
     private final String line;
 
@@ -50,15 +50,18 @@ public final class CommandParser {
         CommandParser parser = new CommandParser(line);
         List<Part> parts = new ArrayList<>();
         boolean requiresSuccess = false;
+        int start = 0;
         for (Matcher matcher = WORD.matcher(line); matcher.find(); ) {
             if (matcher.group(2) == null) {
                 parser.words.add(Objects.requireNonNullElse(matcher.group(1), matcher.group()));
             } else {
-                parts.add(new Part(parser.parseCommand(), requiresSuccess));
+                parts.add(new Part(
+                        line.substring(start, matcher.start()).strip(), parser.parseCommand(), requiresSuccess));
+                start = matcher.end();
                 requiresSuccess = matcher.group().equals("&&");
             }
         }
-        parts.add(new Part(parser.parseCommand(), requiresSuccess));
+        parts.add(new Part(line.substring(start).strip(), parser.parseCommand(), requiresSuccess));
         return parts;
     }
 
@@ -158,7 +161,7 @@ public final class CommandParser {
     private Command parseSystemctl() {
         flag("--no-block");
         String verb = next();
-        if (verb.equals("status") || verb.equals("cat")) {
+        if (Set.of("status", "cat", "show").contains(verb)) {
             return Report.OTHER;
         }
         return switch (verb + " " + next()) {

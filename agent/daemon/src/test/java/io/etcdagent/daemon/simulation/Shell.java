@@ -91,7 +91,7 @@ final class Shell {
         Output output = Output.succeeded("", List.of());
         for (CommandParser.Part part : CommandParser.parse(line)) {
             if (!part.requiresSuccess() || output.outcome() == Outcome.SUCCEEDED) {
-                output = run(host, line.substring(Math.max(0, line.lastIndexOf("etcd-agentctl"))), part.command());
+                output = run(host, part.text(), part.command());
             }
         }
         scheduler.record(host.name(), ">", output.outcome(), output.summary());

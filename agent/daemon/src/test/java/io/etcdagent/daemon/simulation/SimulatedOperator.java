@@ -30,9 +30,12 @@ import java.util.stream.Stream;
  */
 final class SimulatedOperator {
 
-    /** The pauses while no step helps. In total, they exceed the time after which a member is reported as absent. */
+    /** The pauses while no step helps. Together, the first four exceed the timeout of every operation. */
     private static final List<Duration> PAUSES =
-            Stream.of(15, 30, 60, 300, 600, 3000).map(Duration::ofSeconds).toList();
+            Stream.of(10, 20, 60, 300, 540, 2800).map(Duration::ofSeconds).toList();
+
+    /** The remaining pauses let the product report a member as absent, which takes longer during its maintenance. */
+    private static final int PAUSES_WITHOUT_LOST_HOST = 4;
 
     private static final Duration CHANGE_DELAY = Duration.ofSeconds(6);
     private static final int MAX_CHANGES = 25;
@@ -90,7 +93,7 @@ final class SimulatedOperator {
                 scheduler.sleep(CHANGE_DELAY, "let the change take effect");
             } else if (complete && progress == Progress.NOTHING_TO_DO && isHealthy()) {
                 return;
-            } else if (pauses == PAUSES.size()) {
+            } else if (pauses >= (inventory.hasLostHost() ? PAUSES.size() : PAUSES_WITHOUT_LOST_HOST)) {
                 throw deadEnd("no step helps");
             } else {
                 say("waits for " + PAUSES.get(pauses));
