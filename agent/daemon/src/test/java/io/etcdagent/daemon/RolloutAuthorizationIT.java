@@ -34,6 +34,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests rollouts with a hook against a client that writes to the agents' keys with etcdctl. */
 @ExtendWith(SharedClusterExtension.class)
@@ -209,9 +211,10 @@ final class RolloutAuthorizationIT {
         assertHookRanOn(first);
     }
 
-    @Test
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
     @Tag("long")
-    void abort_memberWasReset_cancelsOperation() throws Exception {
+    void pendingOperation_abortedAfterResetOrOverwritten_isCanceled(boolean abort) throws Exception {
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-leader.after");
         RolloutTracker rollout = RolloutTracker.start(agents, second, request(first));
@@ -220,7 +223,11 @@ final class RolloutAuthorizationIT {
         resetMember(rollout);
 
         try (LogCapture log = LogCapture.of("io.etcdagent.daemon.rollout.RolloutWorker")) {
-            second.client().abortRollout(CURRENT);
+            if (abort) {
+                second.client().abortRollout(CURRENT);
+            } else {
+                etcdctl.run("put", PREFIX + rollout.id(), "invalid");
+            }
             Await.until(
                     "the operation is canceled",
                     TIMEOUT,

@@ -307,6 +307,10 @@ public final class Rollouts implements AutoCloseable {
             errorLog.info("{}", e.getMessage());
             lastError = e.getMessage();
             formatError = e instanceof CoordinationException.UnsupportedFormatException ? e.getMessage() : null;
+            if (formatError != null) {
+                // An invalid value could hide an abort.
+                worker.observe(Optional.empty());
+            }
         } catch (RuntimeException e) {
             lastError = "Cannot continue the rollout because of an internal error: " + e;
             throw e;
