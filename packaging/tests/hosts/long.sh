@@ -48,7 +48,7 @@ forged_rollout_is_paused() {
     assert etcdctl_as_nobody "$1" put "/etcd-agent/rollouts/$2" "$3" &&
         assert etcdctl_as_nobody "$1" put /etcd-agent/rollouts/current "{\"version\":1,\"id\":\"$2\"}" &&
         assert await 60 rollout_is "$1" paused && assert exits_with 0 ctl "$1" rollout && assert output_contains 'not authenticated by the cluster key' &&
-        assert exits_with 3 ctl "$1" rollout resume && assert exits_with 0 ctl "$1" rollout abort
+        assert exits_with 1 ctl "$1" rollout resume && assert exits_with 0 ctl "$1" rollout abort
 }
 
 # etcdctl_as_nobody HOST ARGUMENTS…
