@@ -11,7 +11,7 @@ usage() {
 usage: bash packaging/test.sh [--all]
        bash packaging/test.sh --job NAME [ARGUMENT…]
 
-Installs missing tools, builds everything, and runs the tests, two jobs at a time: the Java tests with a real etcd 3.5,
+Installs missing tools, builds everything, and runs the tests in parallel jobs: the Java tests with a real etcd 3.5,
 and the package on hosts with a real systemd, with etcd 3.4 and 3.5. Takes about 12 minutes on two CPUs, and longer if
 the native binary has to be rebuilt.
 
@@ -55,10 +55,11 @@ all     hosts  layouts         10  root,packages,fetch
 all     hosts  power-cuts      18  root,packages,fetch
 all     hosts  all-debian      30  root,packages,fetch
 always  hosts  kubespray        7  root,packages,fetch
-all     any    faults          26  build,fetch
 all     any    membership-3.7  10  root,packages,fetch
+all     any    faults          26  build,fetch
 all     any    security        10  root,packages,fetch
 all     any    regressions      9  root,packages,fetch
+all     any    large-database  12  root,packages,fetch
 all     any    five-hosts      10  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
 all     any    etcd-3.7         9  root,packages,fetch
@@ -133,7 +134,8 @@ run_tests() {
 }
 
 job_debian() { run_host_tests --etcd 3.4 "$@"; }
-job_all-debian() { run_host_tests --all --etcd 3.4 "$@"; }
+# A scenario uses etcd 3.6, which may have to be built first. That would exceed the timeout of the scenario.
+job_all-debian() { etcd_directory 3.6; run_host_tests --all --etcd 3.4 "$@"; }
 job_kubespray() { run_host_tests --etcd 3.5 --layout kubespray "$@"; }
 job_five-hosts() {
     run_host_tests_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
@@ -142,6 +144,7 @@ job_etcd-3.3() { run_host_tests_with 3.3 rolling_restart_under_load; }
 job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
 job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
 job_power-cuts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
+job_large-database() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-400} run_host_tests --etcd 3.5 --suite large_database "$@"; }
 job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
 job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
 job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }
@@ -317,7 +320,8 @@ main() {
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
     trap terminate_lanes EXIT
-    for lane in java hosts; do
+    # The third lane only finds jobs with --all. Most of them wait for timers and elections rather than for the CPU.
+    for lane in java hosts extra; do
         run_lane "$lane" &
         lanes+=($!)
     done

@@ -19,8 +19,8 @@ By default, runs the short scenarios in scenarios.sh (about 5 minutes). With the
 layout-dependent scenarios, even with --all (about 3 minutes). The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
-  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts or security; needs the
-                   Debian layout
+  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security or
+                   large_database; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
@@ -42,6 +42,7 @@ all_scenarios() {
     scenarios_in layouts.sh
     scenarios_in power_cuts.sh
     scenarios_in security.sh
+    scenarios_in large_database.sh
     scenarios_in membership.sh
     scenarios_in scenarios.sh | tail -n 1
 }
@@ -135,7 +136,7 @@ main() {
             *) declare -F "scenario_$1" >/dev/null || die "unknown scenario $1; see --list"; names+=("$1"); shift ;;
         esac
     done
-    [[ $count = [13-5] && $layout = @(debian|kubespray) && $suite = ?(layouts|membership|power_cuts|security) ]] || { usage >&2; exit 2; }
+    [[ $count = [13-5] && $layout = @(debian|kubespray) && $suite = ?(layouts|membership|power_cuts|security|large_database) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     setup_cluster "$version" "$layout" "$count"

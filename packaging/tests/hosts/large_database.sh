@@ -1,0 +1,37 @@
+# shellcheck shell=bash
+# Host scenarios that recover and add a member with a large database. Sourced after scenarios.sh, whose conventions
+# apply.
+# shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
+
+database_mib=700
+
+# With etcd's default snapshot count, the leader sends its whole log.
+scenario_recover_with_large_database() {
+    assert fill_database && select_victim && assert recover_from_rollback && assert has_large_database "$victim"
+}
+
+# The leader has compacted its log, so it sends a snapshot.
+scenario_join_with_large_database() {
+    expected_down=("${cluster_hosts[@]}")
+    assert fill_database && assert for_each_host lower_snapshot_count &&
+        assert exits_with 0 ctl "$(leader_host)" rolling-restart --yes --settle 0 && assert await_idle_cluster || return 1
+    assert create_spare_host && assert join_cluster "$spare" && assert has_large_database "$spare" && assert has_sent_snapshot "$(leader_host)"
+}
+
+lower_snapshot_count() { echo ETCD_SNAPSHOT_COUNT=100 >>"$(host_root "$1")/etc/default/etcd"; }
+
+has_sent_snapshot() { on_host "$1" journalctl -u etcd --no-pager -o cat | grep -F 'sent merged snapshot' >/dev/null; }
+
+has_large_database() { [ "$(status_field "$1" dbSize)" -ge $((database_mib << 20)) ]; }
+
+# Writes values of 1 MiB, which is below etcd's default request limit, unless a previous scenario has done so.
+fill_database() {
+    local leader number
+    leader=$(leader_host) || return 1
+    ! has_large_database "$leader" || return 0
+    head -c $((1 << 20)) /dev/urandom >"$hosts_work/value"
+    for ((number = 0; number < database_mib; number++)); do
+        etcdctl_with_long_timeout "$leader" put "/large/$number" <"$hosts_work/value" >/dev/null || return 1
+    done
+    await_idle_cluster
+}
