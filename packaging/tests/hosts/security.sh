@@ -131,7 +131,7 @@ scenario_agent_cannot_be_traced() {
 }
 
 scenario_observer_sees_no_logs() {
-    local events
+    local events log_line='environment variable ETCD_NAME'
     expected_down=(host1)
     write_root_file /etc/etcd-agent/hooks.d/verbose 0700 '#!/bin/sh' "echo $secret"
     assert add_drop_in host1 etcd.service '[Service]' "Environment=ETCD_ROOT_PASSWORD=$secret" &&
@@ -143,8 +143,9 @@ scenario_observer_sees_no_logs() {
     # etcd logs the unknown variable, and then exits because of the invalid one.
     assert add_drop_in host1 etcd.service '[Service]' "Environment=ETCD_ROOT_PASSWORD=$secret ETCD_SNAPSHOT_COUNT=invalid" Restart=no || return 1
     as_root systemctl restart etcd 2>/dev/null
-    assert exits_with 1 ctl host1 diagnose -o json && assert output_contains "$secret" &&
-        assert exits_with 1 as_observer etcd-agentctl diagnose -o json && assert output_lacks "$secret" &&
+    assert exits_with 1 ctl host1 diagnose --timeout 60s -o json && assert output_contains "$log_line" && assert output_lacks "$secret" &&
+        assert exits_with 1 as_observer etcd-agentctl diagnose --timeout 60s -o json &&
+        assert output_lacks "$log_line" && assert output_lacks "$secret" &&
         assert as_root rm /etc/etcd-agent/hooks.d/verbose && remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd
 }
 
