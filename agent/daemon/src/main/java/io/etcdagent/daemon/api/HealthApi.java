@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.protocol.Verdict;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.HealthChecks;
 import io.etcdagent.daemon.checks.NodeMonitor;
@@ -136,7 +137,10 @@ public final class HealthApi implements AgentApi.Health {
                 ? LockApi.toView(present.stored())
                 : null;
         RolloutView rollout = rollouts.active().orElse(null);
-        return new HealthReport(
+Optional<CheckView> otherCluster = clusters.check(report.node().unit().name());
+// The cached record and rollout of a cluster that has been replaced can never change again.
+boolean replaced = otherCluster.isPresent() && report.cluster().verdict() == Verdict.UNAVAILABLE;
+return new HealthReport(
                 report.cluster(),
                 report.members(),
                 report.node(),
@@ -145,10 +149,10 @@ public final class HealthApi implements AgentApi.Health {
                 // Not passed to the monitor, whose verdicts already account for other clusters.
                 Stream.concat(
                                 checks.stream(),
-                                clusters.check(report.node().unit().name()).stream())
+                                otherCluster.stream())
                         .toList(),
                 Stream.concat(
-                                nextSteps(report, disruption, rollout).stream(),
+                                (replaced ? report.next() : nextSteps(report, disruption, rollout)).stream(),
                                 invalid.stream().flatMap(notice -> notice.next().stream()))
                         .toList());
     }
