@@ -308,10 +308,11 @@ public final class OtherClusters implements AutoCloseable {
                     List.of(rejoinStep("Leave this member running. To discard the other cluster", unit)
                             .on(strayHosts))));
         }
-        List<String> otherHosts = view.otherClusters().stream()
+        // The old cluster still lists the hosts that have moved to a rebuilt one.
+List<String> localHosts = view.servingVoters().stream().map(Member::hostName).toList();
+List<String> otherHosts = view.otherClusters().stream()
                 .flatMap(other -> other.members().members().stream())
-                .map(Member::hostName)
-                .distinct()
+                .map(Member::hostName).filter(host -> !localHosts.contains(host)).distinct()
                 .toList();
         return Optional.of(new Conflict(
                 cause,
@@ -325,7 +326,7 @@ public final class OtherClusters implements AutoCloseable {
                                 .onlyIf(Condition.LOSS_ACCEPTED),
                         rejoinStep("Then, one host at a time", unit).on(otherHosts),
                         new NextStep("To see how to discard this cluster instead", "etcd-agentctl health")
-                                .on(otherHosts.get(0))
+                                .on(otherHosts.stream().limit(1).toList())
                                 .optional())));
     }
 
