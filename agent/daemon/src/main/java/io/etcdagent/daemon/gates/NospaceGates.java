@@ -1,5 +1,8 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.daemon.cluster.MemberAdvice;
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.protocol.NextStep;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
@@ -89,13 +92,18 @@ public final class NospaceGates {
     /** A member does not respond while it is being defragmented, so all others must be healthy. */
     private static GateResult allMembersHealthy(ClusterView cluster) {
         List<String> problems = new ArrayList<>();
-        for (Member member : cluster.members().orElseThrow().members()) {
-            cluster.unhealthyReason(member).ifPresent(problems::add);
+List<NextStep> steps = new ArrayList<>(List.of(CHECK_HEALTH));
+for (Member member : cluster.members().orElseThrow().members()) {
+cluster.unhealthyReason(member).ifPresent(problems::add);
+if (!cluster.isListStale() && cluster.liveness(member) != Liveness.ALIVE) {
+// The alarm blocks the recovery of that member, so only its removal breaks the deadlock.
+steps.add(new NextStep("If " + member.label() + " cannot be started with its data", MemberAdvice.removeCommand(cluster, member)).onlyIf(NextStep.Condition.LOSS_ACCEPTED));
+}
         }
         if (cluster.isListStale()) {
             problems.add("The member list is not confirmed by a quorum");
         }
-        return problems.isEmpty() ? pass("All members are healthy.") : fail(joinSentences(problems), CHECK_HEALTH);
+        return problems.isEmpty() ? pass("All members are healthy.") : fail(joinSentences(problems), steps);
     }
 
     /** An operation waiting for the lock would proceed as soon as the alarm is cleared. */
