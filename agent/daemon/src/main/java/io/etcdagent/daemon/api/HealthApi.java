@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.protocol.Verdict;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.HealthChecks;
 import io.etcdagent.daemon.checks.NodeMonitor;
@@ -31,6 +30,7 @@ import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -137,20 +137,17 @@ public final class HealthApi implements AgentApi.Health {
                 ? LockApi.toView(present.stored())
                 : null;
         RolloutView rollout = rollouts.active().orElse(null);
-Optional<CheckView> otherCluster = clusters.check(report.node().unit().name());
-// The cached record and rollout of a cluster that has been replaced can never change again.
-boolean replaced = otherCluster.isPresent() && report.cluster().verdict() == Verdict.UNAVAILABLE;
-return new HealthReport(
+        Optional<CheckView> otherCluster = clusters.check(report.node().unit().name());
+        // The cached record and rollout of a cluster that has been replaced can never change again.
+        boolean replaced = otherCluster.isPresent() && report.cluster().verdict() == Verdict.UNAVAILABLE;
+        return new HealthReport(
                 report.cluster(),
                 report.members(),
                 report.node(),
                 disruption,
                 rollout,
                 // Not passed to the monitor, whose verdicts already account for other clusters.
-                Stream.concat(
-                                checks.stream(),
-                                otherCluster.stream())
-                        .toList(),
+                Stream.concat(checks.stream(), otherCluster.stream()).toList(),
                 Stream.concat(
                                 (replaced ? report.next() : nextSteps(report, disruption, rollout)).stream(),
                                 invalid.stream().flatMap(notice -> notice.next().stream()))

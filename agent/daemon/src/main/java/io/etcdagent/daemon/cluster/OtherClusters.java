@@ -309,10 +309,13 @@ public final class OtherClusters implements AutoCloseable {
                             .on(strayHosts))));
         }
         // The old cluster still lists the hosts that have moved to a rebuilt one.
-List<String> localHosts = view.servingVoters().stream().map(Member::hostName).toList();
-List<String> otherHosts = view.otherClusters().stream()
+        List<String> localHosts =
+                view.servingVoters().stream().map(Member::hostName).toList();
+        List<String> otherHosts = view.otherClusters().stream()
                 .flatMap(other -> other.members().members().stream())
-                .map(Member::hostName).filter(host -> !localHosts.contains(host)).distinct()
+                .map(Member::hostName)
+                .filter(host -> !localHosts.contains(host))
+                .distinct()
                 .toList();
         return Optional.of(new Conflict(
                 cause,

@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.gates;
 
-import io.etcdagent.daemon.cluster.MemberAdvice;
-import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.protocol.NextStep;
 import static io.etcdagent.daemon.gates.Gate.hard;
 import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
 import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
@@ -13,11 +10,14 @@ import static io.etcdagent.daemon.gates.GateResult.fail;
 import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -92,13 +92,16 @@ public final class NospaceGates {
     /** A member does not respond while it is being defragmented, so all others must be healthy. */
     private static GateResult allMembersHealthy(ClusterView cluster) {
         List<String> problems = new ArrayList<>();
-List<NextStep> steps = new ArrayList<>(List.of(CHECK_HEALTH));
-for (Member member : cluster.members().orElseThrow().members()) {
-cluster.unhealthyReason(member).ifPresent(problems::add);
-if (!cluster.isListStale() && cluster.liveness(member) != Liveness.ALIVE) {
-// The alarm blocks the recovery of that member, so only its removal breaks the deadlock.
-steps.add(new NextStep("If " + member.label() + " cannot be started with its data", MemberAdvice.removeCommand(cluster, member)).onlyIf(NextStep.Condition.LOSS_ACCEPTED));
-}
+        List<NextStep> steps = new ArrayList<>(List.of(CHECK_HEALTH));
+        for (Member member : cluster.members().orElseThrow().members()) {
+            cluster.unhealthyReason(member).ifPresent(problems::add);
+            if (!cluster.isListStale() && cluster.liveness(member) != Liveness.ALIVE) {
+                // The alarm blocks the recovery of that member, so only its removal breaks the deadlock.
+                steps.add(new NextStep(
+                                "If " + member.label() + " cannot be started with its data",
+                                MemberAdvice.removeCommand(cluster, member))
+                        .onlyIf(NextStep.Condition.LOSS_ACCEPTED));
+            }
         }
         if (cluster.isListStale()) {
             problems.add("The member list is not confirmed by a quorum");

@@ -30,6 +30,19 @@ final class BadDay {
     private static final List<Fault> WEIGHTED_FAULTS = Stream.of(Fault.values())
             .flatMap(fault -> Collections.nCopies(fault.weight(), fault).stream())
             .toList();
+    /** The faults that need an operator. Combinations of them would be rare among all faults. */
+    private static final List<Fault> DISASTERS = List.of(
+            Fault.DATA_DELETED,
+            Fault.DATA_WIPED,
+            Fault.DISK_WIPED,
+            Fault.DATA_ROLLED_BACK,
+            Fault.DISK_ROLLED_BACK,
+            Fault.HOST_LOST,
+            Fault.QUORUM_LOST,
+            Fault.FORCE_NEW_CLUSTER,
+            Fault.NOSPACE,
+            Fault.POWER_CUT);
+
     private static final int MAX_EVENTS = 10;
     private static final int MAX_FILE_CHANGES = 100;
     private static final EtcdVersion INCOMPATIBLE_VERSION = new EtcdVersion(3, 7, 0);
@@ -80,11 +93,12 @@ final class BadDay {
             shell.run(randomHost(), "etcd-agentctl backup now");
         }
         scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(40)), "let clients write");
-        for (int remaining = 1 + random.nextInt(1 + random.nextInt(MAX_EVENTS)); remaining > 0; remaining--) {
+        List<Fault> faults = random.nextBoolean() ? DISASTERS : WEIGHTED_FAULTS;
+        for (int remaining = 2 + random.nextInt(1 + random.nextInt(MAX_EVENTS)); remaining > 0; remaining--) {
             switch (random.nextInt(8)) {
                 case 0, 1, 2 -> startRandomCommand();
                 case 3 -> startImpatientOperator();
-                default -> inject(pick(WEIGHTED_FAULTS));
+                default -> inject(pick(faults));
             }
             runForRandomTime();
             invariants.checkHeadlines(shell);

@@ -63,6 +63,9 @@ public sealed interface Command {
     /** The command {@code etcdctl member remove}. */
     record RemoveMember(String id) implements Command {}
 
+    /** The command {@code etcdctl member update}. */
+    record UpdateMember(String id, String peerUrl) implements Command {}
+
     /** The command {@code etcdctl member promote}. */
     record PromoteMember(String id) implements Command {}
 }

@@ -181,6 +181,8 @@ public final class CommandParser {
         return switch (next() + " " + next()) {
             case "member list" -> Report.OTHER;
             case "member remove" -> new Command.RemoveMember(next());
+            case "member update" ->
+                new Command.UpdateMember(next(), words.remove(0).replace("--peer-urls=", ""));
             case "member promote" -> new Command.PromoteMember(next());
             default -> throw unknownCommand();
         };

@@ -258,6 +258,9 @@ final class Shell {
             call(host, api -> api.operations().cancel(cancel.operation(), OPERATOR));
         } else if (command instanceof Command.RemoveMember remove) {
             etcdctl(host).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
+        } else if (command instanceof Command.UpdateMember update) {
+            etcdctl(host)
+                    .updateMember(MemberId.parse(update.id()), List.of(URI.create(update.peerUrl())), CALL_TIMEOUT);
         } else if (command instanceof Command.PromoteMember promote) {
             etcdctl(host).promoteMember(MemberId.parse(promote.id()), CALL_TIMEOUT);
         } else {
