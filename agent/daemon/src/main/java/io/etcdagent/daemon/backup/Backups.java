@@ -299,8 +299,15 @@ public final class Backups implements AutoCloseable {
         long nowNanos = time.nanos();
         long elapsedNanos = nowNanos - lastPollNanos;
         lastPollNanos = nowNanos;
-        int rank = rank(cluster.get(), Optional.empty()).orElse(ALTERNATING_MEMBERS);
-        if (rank >= ALTERNATING_MEMBERS || blocker != null) {
+        ClusterView view = cluster.get();
+        int rank = rank(view, Optional.empty()).orElse(ALTERNATING_MEMBERS);
+        // The leader has no turn while a follower is a candidate, even if it ranks second.
+        boolean yieldsToFollower = rank > 0
+                && view.observations().stream()
+                        .anyMatch(observation -> observation.isLeader()
+                                && view.localId()
+                                        .equals(Optional.of(observation.member().id())));
+        if (rank >= ALTERNATING_MEMBERS || yieldsToFollower || blocker != null) {
             scheduleWarning = null;
             return false;
         }

@@ -264,6 +264,20 @@ class BackupSimulationTest {
     }
 
     @Test
+    void backup_onlyOneFollowerServes_leaderDoesNotWarn() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            String leader = cluster.etcd.leader().orElseThrow();
+            Host follower = cluster.hosts.get(leader.equals(HOSTS.get(0)) ? 1 : 0);
+            follower.host.unit().stopByHand();
+
+            scheduler.sleep(INTERVAL.multipliedBy(7), "one follower is down");
+
+            assertTrue(cluster.hosts.stream().noneMatch(Host::isFailing));
+        });
+    }
+
+    @Test
     void backup_noQuorum_waitsUntilQuorumReturns() {
         Scheduler.runMany(10, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
