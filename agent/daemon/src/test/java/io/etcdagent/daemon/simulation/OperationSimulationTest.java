@@ -5,10 +5,14 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.Role;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.protocol.BackupRequest;
@@ -18,14 +22,18 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
+import java.util.Set;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -63,6 +71,22 @@ class OperationSimulationTest {
         CLEAR_ALARM
     }
 
+    private enum Faults {
+        NONE,
+        /** One random fault, just before a random change to a file. */
+        RANDOM,
+        /** The agent is killed before and after it checkpoints each phase for the first time. */
+        EVERY_PHASE
+    }
+
+    /** What an operation that was undone must leave as it found it. */
+    private record Footprint(
+            Optional<MemberList> members,
+            Optional<MemberId> dataOwner,
+            boolean startBlocked,
+            List<String> movedAside,
+            List<KeyValue> records) {}
+
     private static OperationRequest overriding(GateId gate, OperationRequest request) {
         return request.withOverrides(List.of(gate.wireName())).withReason("confirmed by the operator");
     }
@@ -74,12 +98,12 @@ class OperationSimulationTest {
         private final List<SimulatedHost> hosts;
         private final SimulatedHost host;
         private final SimulatedHost peer;
-        private final boolean injectFault;
+        private final Faults faults;
         private long checkedChangeCount;
 
-        private Cluster(Scheduler scheduler, boolean injectFault) {
+        private Cluster(Scheduler scheduler, Faults faults) {
             this.scheduler = scheduler;
-            this.injectFault = injectFault;
+            this.faults = faults;
             etcd = new SimulatedEtcd(scheduler);
             hosts = SimulatedHost.createCluster(scheduler, etcd, HOSTS, settings -> settings.withToken(TOKEN));
             host = hosts.get(0);
@@ -130,7 +154,7 @@ class OperationSimulationTest {
         /** Submits the request until it has reached its goal. Without a fault, the first attempt must succeed. */
         private void run(SimulatedHost target, OperationRequest request, BooleanSupplier goal)
                 throws RequestRefusedException, ApiException {
-            if (!injectFault) {
+            if (faults == Faults.NONE) {
                 submit(target, request);
                 awaitIdle(target);
                 OperationView operation = lastOperation(target);
@@ -138,10 +162,15 @@ class OperationSimulationTest {
                 assertTrue(goal.getAsBoolean());
                 return;
             }
-            armFault(target);
+            if (faults == Faults.RANDOM) {
+                armFault(target);
+            } else {
+                killInEveryPhase(target);
+            }
             long deadline = scheduler.deadlineAfter(TIMEOUT);
             while (!goal.getAsBoolean()) {
                 assertTrue(scheduler.nanos() < deadline, "the operation did not reach its goal");
+                Footprint before = footprint(target);
                 try {
                     // A join that was undone may have removed the member that it replaces.
                     submit(
@@ -155,18 +184,48 @@ class OperationSimulationTest {
                 awaitIdle(target);
                 target.disk().runBeforeChange(Area.DATA, 0, () -> {});
                 settle();
-                boolean undone = target.checkpoints()
-                        .storedCheckpoint()
-                        .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING)
-                        .isEmpty();
-                if (undone
-                        && !goal.getAsBoolean()
+                if (!goal.getAsBoolean()
                         && List.of(OperationKind.RECOVER, OperationKind.JOIN).contains(request.kind())) {
+                    if (faults == Faults.EVERY_PHASE) {
+                        assertEquals(before, footprint(target), "the operation was not undone completely");
+                    }
                     // A reboot has started etcd again, and the refusal would advise stopping it.
                     target.unit().stopByHand();
                     settle();
                 }
             }
+        }
+
+        private Footprint footprint(SimulatedHost target) {
+            return new Footprint(
+                    peer.data().map(EtcdData::members),
+                    target.data().map(EtcdData::memberId),
+                    target.unit().isStartBlocked(),
+                    movedAside(target),
+                    etcd.committedKeys(SimulatedAgent.KEYS.disruption()));
+        }
+
+        /** Returns the data that is staged or was moved aside. */
+        private static List<String> movedAside(SimulatedHost target) {
+            return target.allCopies().stream()
+                    .map(SimulatedHost.DataCopy::path)
+                    .filter(path -> path.startsWith(SimulatedDisk.DATA_DIRECTORY)
+                            && !path.startsWith(SimulatedDisk.DATA_DIRECTORY + "/member/"))
+                    .toList();
+        }
+
+        private static void killInEveryPhase(SimulatedHost target) {
+            target.checkpoints().beforeWrite(killOncePerPhase(target));
+            target.checkpoints().afterWrite(killOncePerPhase(target));
+        }
+
+        private static Consumer<OperationCheckpoint> killOncePerPhase(SimulatedHost target) {
+            Set<Phase> phases = EnumSet.noneOf(Phase.class);
+            return checkpoint -> {
+                if (phases.add(checkpoint.phase())) {
+                    target.crash(Duration.ofSeconds(1));
+                }
+            };
         }
 
         private void armFault(SimulatedHost target) {
@@ -208,7 +267,15 @@ class OperationSimulationTest {
             do {
                 assertTrue(scheduler.nanos() < deadline, "the operation did not finish");
                 scheduler.sleep(POLL_INTERVAL, "await the operation");
-            } while (!target.isIdle());
+            } while (!target.isIdle() || hasUnfinishedOperation(target));
+        }
+
+        private static boolean hasUnfinishedOperation(SimulatedHost target) {
+            return target.checkpoints()
+                    .storedCheckpoint()
+                    .filter(checkpoint ->
+                            checkpoint.state() == OperationState.RUNNING && checkpoint.kind() != OperationKind.STOP)
+                    .isPresent();
         }
 
         private void assertDiagnosis(SimulatedHost target, DiagnosisId expected) throws Exception {
@@ -227,7 +294,7 @@ class OperationSimulationTest {
             // After a fault, systemd may bootstrap a wiped member again, and its data then looks intact.
             run(
                     target,
-                    injectFault ? overriding(GateId.DATA_UNUSABLE, request) : request,
+                    faults == Faults.RANDOM ? overriding(GateId.DATA_UNUSABLE, request) : request,
                     () -> etcd.node(target.name()).hasQuorum()
                             && voters().contains(target.name())
                             && target.data().orElseThrow().clusterId().equals(clusterId)
@@ -363,13 +430,25 @@ class OperationSimulationTest {
     @ParameterizedTest
     @EnumSource
     void operation_withoutFault_succeeds(Case testCase) {
-        Scheduler.runMany(1, scheduler -> new Cluster(scheduler, false).simulate(testCase));
+        Scheduler.runMany(1, scheduler -> new Cluster(scheduler, Faults.NONE).simulate(testCase));
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"RECOVER_ROLLED_BACK", "REBUILD_FROM_DISK"})
+    void operation_agentKilledInEveryPhase_isUndoneOrResumed(Case testCase) {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, Faults.EVERY_PHASE);
+
+            cluster.simulate(testCase);
+
+            assertEquals(1, Cluster.movedAside(cluster.host).size(), "the old data must be kept exactly once");
+        });
     }
 
     static void crashScenario(Scheduler scheduler) throws Exception {
         Case testCase = Case.values()[scheduler.random().nextInt(Case.values().length)];
         scheduler.record("case", testCase);
-        new Cluster(scheduler, true).simulate(testCase);
+        new Cluster(scheduler, Faults.RANDOM).simulate(testCase);
     }
 
     @Test
@@ -380,7 +459,7 @@ class OperationSimulationTest {
     @Test
     void unlock_ownerIsGone_removesRecord() {
         Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, false);
+            Cluster cluster = new Cluster(scheduler, Faults.NONE);
             SimulatedUnit unit = cluster.host.unit();
             String id = cluster.submit(cluster.host, OperationRequest.of(OperationKind.STOP))
                     .orElseThrow()

@@ -25,6 +25,7 @@ final class SimulatedOperationStore implements OperationStore {
     private final OperationStore delegate;
     private long lastWriteNanos;
     private Consumer<OperationCheckpoint> beforeWrite = checkpoint -> {};
+    private Consumer<OperationCheckpoint> afterWrite = checkpoint -> {};
     private int remainingFailures;
 
     // Invariants and health checks read the checkpoint far more often than it changes.
@@ -40,6 +41,11 @@ final class SimulatedOperationStore implements OperationStore {
     /** Sets a listener that is called on the agent's thread before each write. */
     void beforeWrite(Consumer<OperationCheckpoint> listener) {
         beforeWrite = listener;
+    }
+
+    /** Sets a listener that is called on the agent's thread once a write is durable. */
+    void afterWrite(Consumer<OperationCheckpoint> listener) {
+        afterWrite = listener;
     }
 
     /** Fails the given number of writes, as a full disk would. */
@@ -102,6 +108,7 @@ final class SimulatedOperationStore implements OperationStore {
         }
         delegate.write(checkpoint);
         lastWriteNanos = scheduler.nanos();
+        afterWrite.accept(checkpoint);
         scheduler.yieldToOthers("fsync checkpoint");
     }
 }
