@@ -10,7 +10,12 @@
  * <p><b>Faults.</b> {@link SimulatedTime} crashes and freezes processes. {@link SimulatedEtcd} kills members,
  * partitions the network, expires leases and loses responses. {@link SimulatedUnit} fails systemctl calls. Invariants
  * are registered with {@link Scheduler#addInvariant}. {@code RestartLockSimulationTest} is the simplest example. {@code
- * AgentSimulationTest} runs the production {@code AgentCore} ({@link SimulatedAgent}).
+ * AgentSimulationTest} runs the production {@code AgentServices} ({@link SimulatedAgent}).
+ *
+ * <p><b>Hosts.</b> A {@link SimulatedHost} runs the shipped agent without its listeners. Its files are on a {@link
+ * SimulatedDisk}, which loses what was not synced when the power fails. {@link EtcdFiles} renders etcd's data in the
+ * real file formats when the agent reads it. {@link SimulatedPrograms} stands in for the staging etcd and etcdutl. TLS,
+ * config files, wrapper scripts, a separate WAL directory and file permissions are not simulated.
  *
  * <p><b>Reproducing a failure.</b> A failure reports its seed and a trace that includes the agents' log. Rerun the test
  * with {@code -Dsimulation.seed=SEED}, which also disables the real-time limit for debugging. {@code
