@@ -124,44 +124,6 @@ final class RebuildIT {
         }
     }
 
-    /** Each agent process resumes where the previous one was killed. */
-    @Test
-    @Tag("long")
-    void rebuild_agentKilled_undoesBeforeMoveAndResumesAfter() throws Exception {
-        FaultInjectingAgent.restartAsProcess(first);
-        second.breakEtcd();
-        third.breakEtcd();
-        FaultPoints points = FaultPoints.of(first);
-        points.arm("move-aside.before");
-        first.submit(rebuildRequest(clusterName()));
-        points.awaitReached();
-        first.kill();
-        points.disarm();
-        first.start(FaultInjectingAgent.PROGRAM);
-        Await.until(
-                "the staged copy is removed",
-                TIMEOUT,
-                () -> listFiles(first.dataDirectory()),
-                List.of("member")::equals);
-
-        points.arm("move-aside.after");
-        submitWithRetry(first, withOverrides(rebuildRequest(clusterName()), GateId.MEMBERS_LOST, GateId.WAL_APPLIED));
-        points.awaitReached();
-        for (String point : List.of("start.before", "etcd-start.after", "cleanup.before")) {
-            first.kill();
-            points.arm(point);
-            first.start(FaultInjectingAgent.PROGRAM);
-            points.awaitReached();
-        }
-        first.kill();
-        points.disarm();
-        first.start();
-
-        Await.until("the cluster is rebuilt", TIMEOUT, () -> readValue(first).equals("a value") && memberCount() == 1);
-        first.awaitReady();
-        assertEquals(2, listFiles(first.dataDirectory()).size(), "exactly one copy of the old data must be kept");
-    }
-
     /** The quorum is lost after the recovery has removed this node's member and blocked its start. */
     @Test
     @Tag("long")

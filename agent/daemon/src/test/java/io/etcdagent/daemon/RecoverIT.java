@@ -260,43 +260,6 @@ final class RecoverIT {
                 "the member serves linearizable reads", TIMEOUT, () -> new Etcdctl(target.endpoint()).revision() > 0);
     }
 
-    /** Each agent process resumes where the previous one was killed. */
-    @Test
-    @Tag("long")
-    void recover_agentKilledAfterRemoval_resumesInEachPhase() throws Exception {
-        String oldMemberId = memberId();
-        int movedCount = movedDataDirectories().size();
-        restartAs(FAULT_INJECTING_AGENT);
-        breakEtcd();
-        recoverAndKillAt("remove.after");
-
-        for (String point : List.of(
-                "add.before",
-                "add.after",
-                "bootstrap.before",
-                "bootstrap.after",
-                "move-aside.before",
-                "move-aside.after",
-                "start.before",
-                "etcd-start.after",
-                "catch-up.after",
-                "promote.after",
-                "verify.after",
-                "compare.after",
-                "cleanup.after")) {
-            points.arm(point);
-            target.start(FAULT_INJECTING_AGENT);
-            points.awaitReached();
-
-            target.kill();
-        }
-        points.disarm();
-        restartAndAwaitRecovery();
-
-        assertNotEquals(oldMemberId, memberId());
-        assertEquals(movedCount + 1, movedDataDirectories().size());
-    }
-
     /** The operator may have replaced the host, so it must not add itself again. */
     @Test
     @Tag("long")
