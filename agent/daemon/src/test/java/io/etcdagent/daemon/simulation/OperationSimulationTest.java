@@ -267,14 +267,14 @@ class OperationSimulationTest {
             do {
                 assertTrue(scheduler.nanos() < deadline, "the operation did not finish");
                 scheduler.sleep(POLL_INTERVAL, "await the operation");
-            } while (!target.isIdle() || hasUnfinishedOperation(target));
+            } while (!target.isIdle() || hasOperationToResume(target));
         }
 
-        private static boolean hasUnfinishedOperation(SimulatedHost target) {
+        private static boolean hasOperationToResume(SimulatedHost target) {
             return target.checkpoints()
                     .storedCheckpoint()
                     .filter(checkpoint ->
-                            checkpoint.state() == OperationState.RUNNING && checkpoint.kind() != OperationKind.STOP)
+                            checkpoint.state() == OperationState.RUNNING && checkpoint.isCommittedMembershipChange())
                     .isPresent();
         }
 
