@@ -63,7 +63,10 @@ public sealed interface Command {
     /** The command {@code etcdctl member remove}. */
     record RemoveMember(String id) implements Command {}
 
-    /** The command {@code etcdctl member update}. */
+    /** The command {@code etcdctl defrag}. */
+record Defragment(String endpoint) implements Command {}
+
+/** The command {@code etcdctl member update}. */
     record UpdateMember(String id, String peerUrl) implements Command {}
 
     /** The command {@code etcdctl member promote}. */

@@ -178,7 +178,11 @@ public final class CommandParser {
         if (words.contains("endpoint")) {
             return Report.OTHER;
         }
-        return switch (next() + " " + next()) {
+        if (flag("defrag")) {
+option("--command-timeout");
+return new Command.Defragment(requiredOption("--endpoints"));
+}
+return switch (next() + " " + next()) {
             case "member list" -> Report.OTHER;
             case "member remove" -> new Command.RemoveMember(next());
             case "member update" ->

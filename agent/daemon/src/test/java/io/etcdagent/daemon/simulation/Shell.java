@@ -258,7 +258,9 @@ final class Shell {
             call(host, api -> api.operations().cancel(cancel.operation(), OPERATOR));
         } else if (command instanceof Command.RemoveMember remove) {
             etcdctl(host).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
-        } else if (command instanceof Command.UpdateMember update) {
+        } else if (command instanceof Command.Defragment defragment) {
+connect(host, defragment.endpoint()).defragment(FOLLOW_TIMEOUT);
+} else if (command instanceof Command.UpdateMember update) {
             etcdctl(host)
                     .updateMember(MemberId.parse(update.id()), List.of(URI.create(update.peerUrl())), CALL_TIMEOUT);
         } else if (command instanceof Command.PromoteMember promote) {
@@ -319,7 +321,11 @@ final class Shell {
                 .findFirst()
                 .map(HealthReport.MemberHealth::endpoint)
                 .orElse(host.agentEndpoint().toString());
-        return etcd.connections(host.name(), scheduler.newProcess("etcdctl")).get(URI.create(endpoint));
+        return connect(host, endpoint);
+}
+
+private EtcdConnection connect(SimulatedHost host, String endpoint) {
+return etcd.connections(host.name(), scheduler.newProcess("etcdctl")).get(URI.create(endpoint));
     }
 
     private void systemctl(SimulatedHost host, Systemctl command) {

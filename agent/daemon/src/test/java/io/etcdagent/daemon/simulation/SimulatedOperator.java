@@ -82,7 +82,7 @@ final class SimulatedOperator {
         this.shell = shell;
     }
 
-    /** Follows the advice until the cluster is reported as healthy and no host has a step left. */
+    /** Follows the advice until the cluster is reported as healthy and no step changes anything. */
     void repair() throws DeadEndException {
         int pauses = 0;
         while (true) {
@@ -91,7 +91,8 @@ final class SimulatedOperator {
             if (progress == Progress.CHANGED) {
                 pauses = 0;
                 scheduler.sleep(CHANGE_DELAY, "let the change take effect");
-            } else if (complete && progress == Progress.NOTHING_TO_DO && isHealthy()) {
+            } else if (complete && isHealthy() && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_RELUCTANCE)) {
+// A host that is no longer a member does not keep the cluster from being healthy.
                 return;
             } else if (pauses >= (inventory.hasLostHost() ? PAUSES.size() : PAUSES_WITHOUT_LOST_HOST)) {
                 throw deadEnd("no step helps");
