@@ -97,6 +97,7 @@ public final class HealthReporter {
         view.members().ifPresent(list -> list.members().forEach(member -> steps.addAll(memberSteps(view, member))));
         if (!view.alarms().isEmpty()) {
             steps.add(new NextStep("To inspect the alarms", "etcd-agentctl alarms"));
+            steps.add(new NextStep("To see how to clear them", "etcd-agentctl diagnose"));
         }
         return steps;
     }

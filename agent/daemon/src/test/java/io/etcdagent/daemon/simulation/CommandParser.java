@@ -179,10 +179,10 @@ public final class CommandParser {
             return Report.OTHER;
         }
         if (flag("defrag")) {
-option("--command-timeout");
-return new Command.Defragment(requiredOption("--endpoints"));
-}
-return switch (next() + " " + next()) {
+            option("--command-timeout");
+            return new Command.Defragment(requiredOption("--endpoints"));
+        }
+        return switch (next() + " " + next()) {
             case "member list" -> Report.OTHER;
             case "member remove" -> new Command.RemoveMember(next());
             case "member update" ->

@@ -259,8 +259,8 @@ final class Shell {
         } else if (command instanceof Command.RemoveMember remove) {
             etcdctl(host).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
         } else if (command instanceof Command.Defragment defragment) {
-connect(host, defragment.endpoint()).defragment(FOLLOW_TIMEOUT);
-} else if (command instanceof Command.UpdateMember update) {
+            connect(host, defragment.endpoint()).defragment(FOLLOW_TIMEOUT);
+        } else if (command instanceof Command.UpdateMember update) {
             etcdctl(host)
                     .updateMember(MemberId.parse(update.id()), List.of(URI.create(update.peerUrl())), CALL_TIMEOUT);
         } else if (command instanceof Command.PromoteMember promote) {
@@ -322,10 +322,10 @@ connect(host, defragment.endpoint()).defragment(FOLLOW_TIMEOUT);
                 .map(HealthReport.MemberHealth::endpoint)
                 .orElse(host.agentEndpoint().toString());
         return connect(host, endpoint);
-}
+    }
 
-private EtcdConnection connect(SimulatedHost host, String endpoint) {
-return etcd.connections(host.name(), scheduler.newProcess("etcdctl")).get(URI.create(endpoint));
+    private EtcdConnection connect(SimulatedHost host, String endpoint) {
+        return etcd.connections(host.name(), scheduler.newProcess("etcdctl")).get(URI.create(endpoint));
     }
 
     private void systemctl(SimulatedHost host, Systemctl command) {

@@ -92,7 +92,7 @@ final class SimulatedOperator {
                 pauses = 0;
                 scheduler.sleep(CHANGE_DELAY, "let the change take effect");
             } else if (complete && isHealthy() && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_RELUCTANCE)) {
-// A host that is no longer a member does not keep the cluster from being healthy.
+                // A host that is no longer a member does not keep the cluster from being healthy.
                 return;
             } else if (pauses >= (inventory.hasLostHost() ? PAUSES.size() : PAUSES_WITHOUT_LOST_HOST)) {
                 throw deadEnd("no step helps");
