@@ -77,6 +77,7 @@ final class BadDay {
         invariants = new BadDayInvariants(scheduler, etcd, clients, inventory);
         shell = new Shell(scheduler, etcd, this::beforeCommand);
         inventory.hosts().forEach(this::setUp);
+        Stream.of(Fault.values()).forEach(fault -> statistics.declare(fault.toString()));
         statistics.record("cluster of " + initialNames.size());
         note("a cluster of " + initialNames.size() + " with Restart=" + restartPolicy);
     }

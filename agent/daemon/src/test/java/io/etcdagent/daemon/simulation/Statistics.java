@@ -26,16 +26,17 @@ final class Statistics {
         outcomes.computeIfAbsent(command, key -> new EnumMap<>(Outcome.class)).merge(outcome, 1L, Long::sum);
     }
 
+    /** Lists an event in the table even if it never occurs. */
+    synchronized void declare(String event) {
+        events.putIfAbsent(event, 0L);
+    }
+
     synchronized void record(String event) {
         events.merge(event, 1L, Long::sum);
     }
 
     synchronized long count(String command, Outcome outcome) {
         return outcomes.getOrDefault(command, Map.of()).getOrDefault(outcome, 0L);
-    }
-
-    synchronized long count(String event) {
-        return events.getOrDefault(event, 0L);
     }
 
     @Override

@@ -17,6 +17,11 @@
  * real file formats when the agent reads it. {@link SimulatedPrograms} stands in for the staging etcd and etcdutl. TLS,
  * config files, wrapper scripts, a separate WAL directory and file permissions are not simulated.
  *
+ * <p><b>The bad day.</b> {@link BadDay} runs random commands and every {@link Fault} on a cluster of a random size, while
+ * {@link BadDayInvariants} checks the guarantees. When the faults end, {@link SimulatedOperator} must repair the cluster
+ * with only the commands that the product prints, which {@link Shell} runs on the simulated hosts. A failure starts with
+ * the operator's dialogue and a short history. {@code BadDaySimulationTest} prints the {@link Statistics} of all runs.
+ *
  * <p><b>Reproducing a failure.</b> A failure reports its seed and a trace that includes the agents' log. Rerun the test
  * with {@code -Dsimulation.seed=SEED}, which also disables the real-time limit for debugging. {@code
  * -Dsimulation.runs=100000} explores more seeds. A seed is reproducible only if nothing depends on {@code
