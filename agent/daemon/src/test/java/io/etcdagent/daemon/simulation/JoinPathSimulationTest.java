@@ -236,7 +236,8 @@ class JoinPathSimulationTest {
     }
 
     static void revivedMemberScenario(Scheduler scheduler) {
-        new Repair(scheduler, scheduler.random().nextBoolean() ? Situation.STOPPED : Situation.REPLACE_DEAD)
+        // The first nextBoolean() is the same for all small seeds.
+        new Repair(scheduler, scheduler.random().nextInt(3) == 0 ? Situation.STOPPED : Situation.REPLACE_DEAD)
                 .reviveBeforeRemoval();
     }
 

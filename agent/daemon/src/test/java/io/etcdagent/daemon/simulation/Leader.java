@@ -104,7 +104,7 @@ final class Leader {
     /** Returns the processes that receive this leader's entries, including its own. */
     List<EtcdNode> replicas() {
         // The process of a replaced member is also listed under its previous ID.
-        return followers.values().stream().distinct().filter(this::replicatesTo).toList();
+        return followers.values().stream().filter(this::replicatesTo).toList();
     }
 
     boolean canCommit() {
@@ -154,6 +154,8 @@ final class Leader {
             return;
         }
         follower.follow(this);
+        // The same process may have run as another member before.
+        followers.values().remove(follower);
         followers.put(member, follower);
         if (log.isPrefixOf(node.runningData().log())) {
             diverged.remove(member);
