@@ -127,7 +127,7 @@ class JoinPathSimulationTest {
             addSituationInvariant();
             fixture.submit(host, request());
             for (Phase phase : PHASES) {
-                if (random.nextInt(4) == 0 && fixture.awaitPhase(host, phase)) {
+                if (random.nextInt(4) == 0 && awaitMomentIn(phase)) {
                     injectFaults(phase);
                 }
             }
@@ -146,6 +146,23 @@ class JoinPathSimulationTest {
                     () -> fixture.etcd
                             .committedKeys(SimulatedAgent.KEYS.disruption())
                             .isEmpty());
+        }
+
+        /** Returns false if the operation ends first. The staging etcd runs so briefly that it must be aimed at. */
+        private boolean awaitMomentIn(Phase phase) {
+            if (phase == Phase.BOOTSTRAP) {
+                EtcdNode.Phase target = fixture.pick(List.of(EtcdNode.Phase.BOOTING, EtcdNode.Phase.JOINING, EtcdNode.Phase.READY));
+                return fixture.awaitDuringOperation(host, () -> isStagingEtcdIn(target), target);
+            }
+            boolean reached = fixture.awaitPhase(host, phase);
+            if (reached && random.nextBoolean()) {
+                fixture.runBriefly();
+            }
+            return reached;
+        }
+
+        private boolean isStagingEtcdIn(EtcdNode.Phase phase) {
+            return fixture.etcd.network().nodes().stream().anyMatch(node -> node.phase() == phase && !node.settings().servesClients());
         }
 
         private void addSituationInvariant() {
@@ -189,9 +206,9 @@ class JoinPathSimulationTest {
             // Past the first phase, the agent must keep the unit from doing harm, whoever starts it.
             boolean guarded = phase != Phase.REMOVE;
             host.unit().setEnabled(guarded);
+            Runnable start = guarded ? host.unit()::startByHand : () -> {};
             do {
-                fixture.runBriefly();
-                switch (random.nextInt(12)) {
+ switch (random.nextInt(13)) {
                     case 0, 1 -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(7)));
                     case 2 -> host.reboot();
                     case 3, 4 -> host.crashBeforeFileChange(Area.DATA, 1 + random.nextInt(15), random.nextBoolean());
@@ -200,12 +217,10 @@ class JoinPathSimulationTest {
                     case 7 -> host.checkpoints().failNextWrites(1 + random.nextInt(3));
                     case 8 -> host.unit().failNextCalls(1 + random.nextInt(3));
                     case 9 -> isolateBriefly();
-                    default -> {
-                        if (guarded) {
-                            host.unit().startByHand();
-                        }
-                    }
+                    case 10, 11 -> host.disk().runBeforeChange(Area.DATA, 1 + random.nextInt(15), start);
+                    default -> start.run();
                 }
+                fixture.runBriefly();
             } while (random.nextBoolean());
         }
 

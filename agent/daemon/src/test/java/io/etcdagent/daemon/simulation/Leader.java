@@ -103,7 +103,6 @@ final class Leader {
 
     /** Returns the processes that receive this leader's entries, including its own. */
     List<EtcdNode> replicas() {
-        // The process of a replaced member is also listed under its previous ID.
         return followers.values().stream().filter(this::replicatesTo).toList();
     }
 

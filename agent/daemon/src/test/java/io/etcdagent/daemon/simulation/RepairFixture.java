@@ -93,12 +93,16 @@ final class RepairFixture {
 
     /** Waits until the checkpoint of the running operation is in a phase. Returns false if the operation ends first. */
     boolean awaitPhase(SimulatedHost host, Phase phase) {
-        BooleanSupplier reached = () -> host.checkpoints()
+        return awaitDuringOperation(host, () -> host.checkpoints()
                 .storedCheckpoint()
                 .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == phase)
-                .isPresent();
-        scheduler.waitUntil(() -> reached.getAsBoolean() || host.isIdle(), Duration.ofMinutes(2), "await phase", phase);
-        return reached.getAsBoolean();
+                .isPresent(), phase);
+    }
+
+    /** Waits until a condition is true. Returns false if the operation on the host ends first. */
+    boolean awaitDuringOperation(SimulatedHost host, BooleanSupplier condition, Object description) {
+        scheduler.waitUntil(() -> condition.getAsBoolean() || host.isIdle(), Duration.ofMinutes(2), "await", description);
+        return condition.getAsBoolean();
     }
 
     /** Lets an operation run for a random time, or until one of the next changes to a process or its data. */
