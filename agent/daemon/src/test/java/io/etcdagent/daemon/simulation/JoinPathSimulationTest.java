@@ -151,7 +151,8 @@ class JoinPathSimulationTest {
         /** Returns false if the operation ends first. The staging etcd runs so briefly that it must be aimed at. */
         private boolean awaitMomentIn(Phase phase) {
             if (phase == Phase.BOOTSTRAP) {
-                EtcdNode.Phase target = fixture.pick(List.of(EtcdNode.Phase.BOOTING, EtcdNode.Phase.JOINING, EtcdNode.Phase.READY));
+                EtcdNode.Phase target =
+                        fixture.pick(List.of(EtcdNode.Phase.BOOTING, EtcdNode.Phase.JOINING, EtcdNode.Phase.READY));
                 return fixture.awaitDuringOperation(host, () -> isStagingEtcdIn(target), target);
             }
             boolean reached = fixture.awaitPhase(host, phase);
@@ -162,7 +163,8 @@ class JoinPathSimulationTest {
         }
 
         private boolean isStagingEtcdIn(EtcdNode.Phase phase) {
-            return fixture.etcd.network().nodes().stream().anyMatch(node -> node.phase() == phase && !node.settings().servesClients());
+            return fixture.etcd.network().nodes().stream()
+                    .anyMatch(node -> node.phase() == phase && !node.settings().servesClients());
         }
 
         private void addSituationInvariant() {
@@ -208,7 +210,7 @@ class JoinPathSimulationTest {
             host.unit().setEnabled(guarded);
             Runnable start = guarded ? host.unit()::startByHand : () -> {};
             do {
- switch (random.nextInt(13)) {
+                switch (random.nextInt(13)) {
                     case 0, 1 -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(7)));
                     case 2 -> host.reboot();
                     case 3, 4 -> host.crashBeforeFileChange(Area.DATA, 1 + random.nextInt(15), random.nextBoolean());

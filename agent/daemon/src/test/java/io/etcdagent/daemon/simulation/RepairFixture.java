@@ -93,15 +93,20 @@ final class RepairFixture {
 
     /** Waits until the checkpoint of the running operation is in a phase. Returns false if the operation ends first. */
     boolean awaitPhase(SimulatedHost host, Phase phase) {
-        return awaitDuringOperation(host, () -> host.checkpoints()
-                .storedCheckpoint()
-                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == phase)
-                .isPresent(), phase);
+        return awaitDuringOperation(
+                host,
+                () -> host.checkpoints()
+                        .storedCheckpoint()
+                        .filter(checkpoint ->
+                                checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == phase)
+                        .isPresent(),
+                phase);
     }
 
     /** Waits until a condition is true. Returns false if the operation on the host ends first. */
     boolean awaitDuringOperation(SimulatedHost host, BooleanSupplier condition, Object description) {
-        scheduler.waitUntil(() -> condition.getAsBoolean() || host.isIdle(), Duration.ofMinutes(2), "await", description);
+        scheduler.waitUntil(
+                () -> condition.getAsBoolean() || host.isIdle(), Duration.ofMinutes(2), "await", description);
         return condition.getAsBoolean();
     }
 

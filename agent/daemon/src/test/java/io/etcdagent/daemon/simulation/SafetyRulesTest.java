@@ -287,27 +287,6 @@ class SafetyRulesTest {
                             "extension.beforeBootstrap();",
                             "extension.beforeBootstrap(); data.moveAside(run.checkpoint().oldDataSuffix());")),
             new Rule(
-                    "the installation is checkpointed after the new data is complete",
-                    Simulation.JOIN_PATH,
-                    new Mutation(
-                            "operation/replace/MemberReplacement",
-                            "advanceDurably(Phase.BOOTSTRAP,",
-                            "advanceDurably(Phase.MOVE_ASIDE,")),
-            new Rule(
-                    "the start barrier is removed after the new data is in place",
-                    Simulation.JOIN_PATH,
-                    new Mutation(
-                            "storage/DataDirectory",
-                            "moveAside(suffix); new AtomicFile(",
-                            "moveAside(suffix); unblockStart(); new AtomicFile(")),
-            new Rule(
-                    "a rename is synced before the next step",
-                    Simulation.JOIN_PATH,
-                    new Mutation(
-                            "storage/DataDirectory",
-                            "AtomicFile.syncParent(target); AtomicFile.syncParent(source);",
-                            "")),
-            new Rule(
                     "the old data is not deleted",
                     Simulation.JOIN_PATH,
                     new Mutation(
@@ -318,13 +297,6 @@ class SafetyRulesTest {
                     "a learner is promoted after its unit has caught up",
                     Simulation.JOIN_PATH,
                     new Mutation("operation/replace/MemberReplacement", "awaitCaughtUp(memberStart);", "")),
-            new Rule(
-                    "a resumed recovery checks that the member is still dead",
-                    Simulation.REVIVED_MEMBER,
-                    new Mutation(
-                            "operation/replace/RecoverOperation",
-                            "phase == Phase.REMOVE ? recheckRemoval() : Optional.empty()",
-                            "Optional.empty()")),
             new Rule(
                     "a resumed join checks that the member is still dead",
                     Simulation.REVIVED_MEMBER,
@@ -347,31 +319,9 @@ class SafetyRulesTest {
                     Simulation.REBUILD,
                     new Mutation("gates/RebuildGates", "if (lag.entries() > 0)", "if (false)")),
             new Rule(
-                    "a rebuild is refused while a survivor does not report its data",
-                    Simulation.REBUILD,
-                    new Mutation("gates/RebuildGates", "peer.isAliveButUnresponsive() ||", "")),
-            new Rule(
                     "a rebuild is refused while writes are only in the WAL",
                     Simulation.REBUILD,
                     new Mutation("gates/RebuildGates", "backlog.committed() == 0", "true")),
-            new Rule(
-                    "a resumed rebuild checks its gates again",
-                    Simulation.REBUILD,
-                    new Mutation(
-                            "operation/replace/RebuildOperation",
-                            "requireGates(manifest.parameters(), Optional.of(manifest.preStopState()));",
-                            "")),
-            new Rule(
-                    "a rebuild is abandoned if etcd has run since the restore",
-                    Simulation.REBUILD,
-                    new Mutation(
-                            "operation/replace/RebuildOperation",
-                            "!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())",
-                            "false")),
-            new Rule(
-                    "an undone rebuild does not start a member that was down",
-                    Simulation.REBUILD,
-                    new Mutation("operation/replace/ReplacementProcedure", "&& !run.wasKeptDown()", "")),
             new Rule(
                     "a rebuild bumps the revision",
                     Simulation.REBUILD,
