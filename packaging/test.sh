@@ -17,8 +17,8 @@ the native binary has to be rebuilt.
 
   --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
-               unit layout, power cuts, membership changes and privilege boundaries; regression tests for issues reported
-               by operators; concurrent and interrupted quickstarts. Takes more than an hour.
+               unit layout, power cuts, membership changes, a large database and privilege boundaries; regression tests
+               for issues reported by operators; concurrent and interrupted quickstarts. Takes more than an hour.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. The fault matrix, the
                quickstart and the host tests use the output of the jobs "build" and "packages", so rerun those first
                after a change. Arguments select part of a job, for example:

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Entry point of the host test libraries. Sources them, and starts hosts with a healthy cluster for installing the
-# package.
+# Entry point of the host test libraries. Sources them, and provides functions that boot test hosts with a healthy
+# etcd cluster.
 
 lib_directory=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=packaging/setup.sh

@@ -706,7 +706,7 @@ final class FailureCatalog {
     /** A failure whose pattern matches the message of a log line, with the matching part. */
     record LogMatch(Failure failure, LogLine line, String match) {
 
-        /** Long enough to locate an end of the match in the line, which also has quoted strings and other fields. */
+        /** The length of the prefix and the suffix that locate a match in the raw line, which has other fields too. */
         private static final int ANCHOR_LENGTH = 12;
 
         /** Returns the line, truncated around the match. */
@@ -721,7 +721,7 @@ final class FailureCatalog {
     /**
      * Returns the first failure that the line indicates.
      *
-     * @param inExitReport whether the line is part of the {@link InvocationLog#exitReport}, as a fatal failure requires
+     * @param inExitReport whether the line is in the {@link InvocationLog#exitReport}; fatal failures match only there
      */
     static Optional<LogMatch> findLogMatch(LogLine line, boolean inExitReport) {
         if (line.message().startsWith(REJECTED_CLIENT)) {

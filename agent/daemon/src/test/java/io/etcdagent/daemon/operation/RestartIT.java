@@ -73,7 +73,7 @@ final class RestartIT {
 
     private final ScriptedUnit unit = new ScriptedUnit();
 
-    private boolean forksAtStart;
+    private boolean formsOwnCluster;
 
     private Optional<DisruptionRecord.StoredDisruption> remainingRecord = Optional.empty();
 
@@ -216,7 +216,7 @@ final class RestartIT {
 
     @Test
     void restart_memberFormsOwnCluster_failsVerification() throws Exception {
-        forksAtStart = true;
+        formsOwnCluster = true;
 
         OperationView result = restart();
 
@@ -273,11 +273,11 @@ final class RestartIT {
      */
     private HealthObservation observe(ScriptedUnit unit) {
         recordCall("observe");
-        boolean forked = unit.invocation.get() > 1 && forksAtStart;
-        if (forked) {
+        boolean isAlone = unit.invocation.get() > 1 && formsOwnCluster;
+        if (isAlone) {
             now.addAndGet(Duration.ofSeconds(1).toNanos());
         }
-        ClusterFixture cluster = (forked ? ClusterFixture.of(1) : ClusterFixture.withLeader(3, 2))
+        ClusterFixture cluster = (isAlone ? ClusterFixture.of(1) : ClusterFixture.withLeader(3, 2))
                 .observedAt(now.get())
                 .unit(Optional.of(unit.state()));
         return (unit.running ? cluster : cluster.unreachable(1)).observation();

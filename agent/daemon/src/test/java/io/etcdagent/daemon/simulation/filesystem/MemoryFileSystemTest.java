@@ -16,7 +16,7 @@ import java.util.Random;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-/** Tests that a power cut exposes a missing sync, and only that. */
+/** Tests that a simulated power cut can lose unsynced changes, but never synced ones. */
 class MemoryFileSystemTest {
 
     private interface Update {
