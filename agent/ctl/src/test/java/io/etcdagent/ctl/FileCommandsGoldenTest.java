@@ -63,6 +63,7 @@ final class FileCommandsGoldenTest {
                                 "db meta -o json",
                                 "db hash",
                                 "db hash --rev 2 -o json",
+                                "db hash --file DIR/sqlite",
                                 "db check",
                                 "db check -o json",
                                 "db get",
