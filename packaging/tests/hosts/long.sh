@@ -247,10 +247,13 @@ rollout_waits_for_window() { api "$1" /v1/rollouts/current | grep -q 'Waiting fo
 install_reboot_hook() { expose_boot_id "$1" && on_host "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/; }
 remove_reboot_hook() { on_host "$1" rm /etc/etcd-agent/hooks.d/reboot; }
 
-# systemd-nspawn sets the boot ID with a bind mount, which a unit with a private /proc does not see.
+# systemd-nspawn sets the boot ID with a bind mount, which a unit with a private /proc does not see. Once
+# /run/boot-id exists, the bind mount fails for privileged commands. Those may fail, because their work is done by then.
 expose_boot_id() {
-    install -D -m 0644 /dev/stdin "$(host_root "$1")/usr/local/lib/systemd/system/etcd-agent.service.d/boot-id.conf" <<'END'
+    install -D -m 0644 /dev/stdin "$(host_root "$1")/usr/local/lib/systemd/system/etcd-agent.service.d/boot-id.conf" <<END
 [Service]
+ExecStartPre=
+$(sed -n 's/^ExecStartPre=+/ExecStartPre=-+/p' "$(host_root "$1")/usr/lib/systemd/system/etcd-agent.service")
 ExecStartPre=-+/usr/bin/install -m 0444 /proc/sys/kernel/random/boot_id /run/boot-id
 BindReadOnlyPaths=-/run/boot-id:/proc/sys/kernel/random/boot_id
 END
