@@ -182,8 +182,8 @@ scenario_removal_and_purge_leave_etcd_running() {
 }
 
 remove_agent() {
-    # dpkg does not remove the operator's hooks.
-    rm -f "$(host_root "$1")/etc/etcd-agent/hooks.d/breakpoint"
+    # dpkg does not remove the operator's hooks and cluster key.
+    rm -f "$(host_root "$1")"/etc/etcd-agent/{hooks.d/breakpoint,cluster.key}
     assert on_host "$1" dpkg --remove etcd-agent >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
     on_host "$1" test -d /var/lib/etcd-agent || fail "removing the package deleted the state directory"
 }
