@@ -20,7 +20,9 @@ scenario_join_with_large_database() {
 
 lower_snapshot_count() { echo ETCD_SNAPSHOT_COUNT=100 >>"$(host_root "$1")/etc/default/etcd"; }
 
-has_sent_snapshot() { on_host "$1" journalctl -u etcd --no-pager -o cat | grep -F 'sent merged snapshot' >/dev/null; }
+# The Raft transport logs this message when the transfer ends, whereas "sent merged snapshot" follows 30 s later. The
+# quotes exclude the messages about snapshots that a client requested.
+has_sent_snapshot() { on_host "$1" journalctl -u etcd --no-pager -o cat | grep -F '"msg":"sent database snapshot"' >/dev/null; }
 
 has_large_database() { [ "$(status_field "$1" dbSize)" -ge $((database_mib << 20)) ]; }
 
