@@ -121,7 +121,8 @@ remove_drop_ins() {
 
 # restart_agent_with HOST [LINE…]: restarts the agent with these [Service] lines, or with the defaults.
 restart_agent_with() {
-    add_drop_in "$1" etcd-agent.service '[Service]' "${@:2}" && on_host "$1" systemctl restart etcd-agent
+    if [ $# = 1 ]; then remove_drop_ins "$1" etcd-agent.service; else add_drop_in "$1" etcd-agent.service '[Service]' "${@:2}"; fi &&
+        on_host "$1" systemctl restart etcd-agent
 }
 
 # Kills the main process, like the kernel's OOM killer.
