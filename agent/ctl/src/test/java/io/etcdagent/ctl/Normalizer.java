@@ -78,12 +78,17 @@ final class Normalizer implements UnaryOperator<String> {
     }
 
     /**
-     * Removes lines that depend on timing: retries within a phase and intermediate rollout states.
+     * Removes lines that depend on timing: retries within a phase, intermediate rollout states, and diagnostic hints
+     * from warnings that etcd logs only on some runs.
      */
     private void addTimingRules() {
         addRule("(?m)^(  <elapsed>  (verify|catch-up|promote) .*\\n)(  <elapsed>  \\2 .*\\n)+", "$1");
         addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");
         addRule("(?m)^  > etcd-.*\\n", "");
+        // etcd probes its peers periodically, so it may or may not notice a short outage.
+        addRule("(?m)^\\nRuled out peer-unreachable: .*\\n  Log: .*\\n", "");
+        // On a busy machine, etcd reports slow requests and mistakes a delayed probe for clock drift.
+        addRule("(?m)^\\n(Ruled out|ALSO) (slow-disk|clock-drift): .*\\n(  .*\\n)+", "");
     }
 
     private void addRule(String regex, String replacement) {
