@@ -74,7 +74,7 @@ final class Diagnosis {
                                 .filter(ConditionResult::isUnmet)
                                 .map(ConditionResult::message)
                                 .findFirst())
-                        .or(() -> failure.severity() == Severity.FATAL
+                        .or(() -> failure.severity() == Severity.FATAL && !isConfirmed(failure, preconditions)
                                 ? ExitEvidence.contradiction(evidence)
                                 : Optional.empty());
                 if (contradiction.isPresent()) {
@@ -104,6 +104,15 @@ final class Diagnosis {
                 evidence.log().tail(),
                 List.copyOf(evidence.skippedChecks()),
                 evidence.observation().observedAt().toString());
+    }
+
+    /**
+     * Returns whether the disk or the cluster confirms a logged data problem, which then exists however etcd exited. See
+     * {@link Failure#preconditions}.
+     */
+    private static boolean isConfirmed(Failure failure, List<ConditionResult> preconditions) {
+        return failure.recovery() == RecoveryAdvice.RECOMMENDED
+                && preconditions.stream().allMatch(ConditionResult::isMet);
     }
 
     private static boolean isRedundant(Match candidate, List<Match> matches, Evidence evidence) {

@@ -130,8 +130,9 @@ record DiskEvidence(
 
     /** Met if the WAL ends exactly where etcd's panic says that it does. */
     static ConditionResult walEndsAtLoggedIndex(Evidence evidence) {
+        // A client can predict where the WAL ends, so systemd must not contradict the panic.
         Matcher panic = LOST_ENTRIES.matcher(
-                evidence.invocationLog().exitLine().map(LogLine::message).orElse(""));
+                ExitEvidence.exitLine(evidence).map(LogLine::message).orElse(""));
         if (!panic.find()) {
             return ConditionResult.unknown("etcd did not exit with that error.");
         }

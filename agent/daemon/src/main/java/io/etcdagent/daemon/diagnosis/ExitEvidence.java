@@ -8,6 +8,7 @@ import io.etcdagent.daemon.unit.UnitState;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.Pattern;
 
 /** Conditions on how etcd exited. */
@@ -17,6 +18,9 @@ final class ExitEvidence {
 
     /** A younger process may have exited between the observation of the unit and the read of its log. */
     private static final Duration MIN_STABLE_UPTIME = Duration.ofMinutes(1);
+
+    /** etcd's exit statuses after a fatal error and after a panic. */
+    private static final Set<Integer> ERROR_STATUSES = Set.of(1, 2);
 
     private ExitEvidence() {}
 
@@ -32,7 +36,8 @@ final class ExitEvidence {
         Instant stableSince = evidence.observation().observedAt().minus(MIN_STABLE_UPTIME);
         boolean stable =
                 unit.isActive() && unit.since().filter(stableSince::isAfter).isPresent();
-        boolean terminated = evidence.unitStopped().isMet()
+        // systemctl reset-failed makes a failed unit look stopped, but keeps the exit status.
+        boolean terminated = (evidence.unitStopped().isMet() && !ERROR_STATUSES.contains(unit.exitStatus()))
                 || evidence.unitKilled().isMet()
                 || Evidence.unitResult("timeout").evaluate(evidence).isMet();
         return stable || terminated

@@ -34,7 +34,7 @@ import java.util.function.Consumer;
 final class EvidenceFixture {
 
     static final Instant NOW = Instant.parse("2026-11-27T03:00:00Z");
-    private static final Path DATA = Path.of("/var/lib/etcd");
+    static final Path DATA = Path.of("/var/lib/etcd");
     private static final long AMPLE_FREE_BYTES = 50_000_000_000L;
 
     private final ClusterFixture cluster;

@@ -17,9 +17,11 @@ import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -111,6 +113,43 @@ final class ForgedLogTest {
                             .walEndingAt(9)
                             .withLog(line));
         }
+    }
+
+    /** {@code systemctl reset-failed} clears the unit's result, but not the exit status of its process. */
+    @Test
+    void diagnose_realPanicAfterResetFailed_recommendsRecovery() {
+        DiagnosisReport report = assertCause(
+                DiagnosisId.ROLLED_BACK,
+                down(3, unit(ActiveState.INACTIVE, "dead", "success", 2, 0))
+                        .walEndingAt(9)
+                        .withLog(ROLLBACK_PANIC));
+
+        assertEquals(RecoveryAdvice.RECOMMENDED, report.findings().get(0).recovery());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"INACTIVE, success, 0", "INACTIVE, success, 15", "FAILED, signal, 9", "FAILED, timeout, 15"})
+    void diagnose_failureConfirmedByDisk_outranksUnitState(ActiveState state, String result, int status) {
+        DiskEvidence staleDatabase = new DiskEvidence(
+                EvidenceFixture.DATA,
+                DiskEvidence.DirectoryState.NOT_EMPTY,
+                EvidenceFixture.DATA.resolve("member/wal"),
+                1,
+                true,
+                OptionalLong.of(100),
+                OptionalLong.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                OptionalLong.of(50),
+                Optional.empty());
+
+        DiagnosisReport report = assertCause(
+                DiagnosisId.DATABASE_BEHIND_SNAPSHOT,
+                down(3, unit(state, "dead", result, status, 0))
+                        .disk(staleDatabase)
+                        .withLog("panic: failed to recover v3 backend from snapshot"));
+
+        assertEquals(RecoveryAdvice.RECOMMENDED, report.findings().get(0).recovery());
     }
 
     @Test
