@@ -2,16 +2,19 @@ package io.etcdagent.ctl;
 
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.nio.file.attribute.UserPrincipal;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -125,5 +128,15 @@ class SnapshotTest extends CtlFixture {
         assertEquals(1, assertErrContains("was created during the download", ctl("snapshot", file.toString())));
         assertEquals("existing", Files.readString(file));
         assertEquals(List.of("etcd.db"), files());
+    }
+
+    @Test
+    void validate_directoryThatEtcdUserCanReplace_isRejected() throws Exception {
+        Path backups = Files.createDirectory(directory.resolve("backups"));
+        SnapshotTarget target = new SnapshotTarget(backups.resolve("etcd.db"), false);
+        Optional<UserPrincipal> parentOwner = Optional.of(Files.getOwner(directory));
+
+        target.validate(Optional.empty());
+        assertThrows(CommandException.class, () -> target.validate(parentOwner));
     }
 }
