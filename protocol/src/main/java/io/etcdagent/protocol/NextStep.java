@@ -2,6 +2,7 @@ package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
 import java.util.List;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -20,6 +21,8 @@ public record NextStep(
         @Nullable String command,
         @Nullable Target target,
         @Nullable Condition condition) {
+
+    private static final Pattern UNSAFE_NAME_CHARACTER = Pattern.compile("[^\\p{L}\\p{N}._:\\[\\]-]");
 
     /** Creates an unconditional step for the local host. */
     public NextStep(String purpose, String command) {
@@ -61,18 +64,27 @@ public record NextStep(
     public record Target(Scope scope, List<String> names) {
 
         private String describe() {
-            int last = names.size() - 1;
+            List<String> hosts = names.stream().map(NextStep::sanitizeName).toList();
+            int last = hosts.size() - 1;
             return switch (scope) {
                 case NAMED ->
                     last < 1
-                            ? String.join("", names)
-                            : String.join(", ", names.subList(0, last)) + " and " + names.get(last);
+                            ? String.join("", hosts)
+                            : String.join(", ", hosts.subList(0, last)) + " and " + hosts.get(last);
                 case OTHER_HOSTS -> "each of the other hosts";
                 case HEALTHY_HOST -> "any host with a healthy member";
                 case LATEST_DATA -> "the host with the latest data";
                 case NEW_HOST -> "the new host";
             };
         }
+    }
+
+    /**
+     * Replaces spaces and the shell's operators in the name of a host or a member with question marks. The name may
+     * have been read from etcd, and must not look like a command in the text of a step.
+     */
+    public static String sanitizeName(String name) {
+        return UNSAFE_NAME_CHARACTER.matcher(name).replaceAll("?");
     }
 
     /** Returns a step without a purpose, to be completed with a target. */

@@ -1,6 +1,7 @@
 package io.etcdagent.protocol;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -27,5 +28,14 @@ class NoticeTest {
         Notice notice = Notice.of("Failed.").withDetail("Old data: /data/old").withNext("To retry", "retry");
 
         assertEquals("Failed. Old data: /data/old; To retry: retry", notice.text());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"etcd-1.example.com, etcd-1.example.com", "[fd00::1], [fd00::1]", "a: rm /x; $(b), a:?rm??x????b?"})
+    void text_hostName_cannotAddCommand(String host, String expected) {
+        assertEquals(
+                "On " + expected + ", run: uptime",
+                NextStep.run("uptime").on(host).text());
+        assertTrue(UnlockRequest.forceStep("op-1", host).text().contains(expected));
     }
 }

@@ -355,7 +355,7 @@ final class RolloutFormatter {
     }
 
     private static String formatMemberName(RolloutMemberView member) {
-        return formatMember(member.name(), member.id());
+        return formatMember(NextStep.sanitizeName(member.name()), member.id());
     }
 
     private static String formatMemberNames(List<RolloutMemberView> members) {

@@ -115,6 +115,15 @@ final class RolloutCommandsTest extends CtlFixture {
     }
 
     @Test
+    void status_commandInMemberName_isNotSuggested() throws IOException {
+        RolloutMemberView forged =
+                new RolloutMemberView("2f", "a: rm /x #", FAILED, null, "", null, null, List.of(), null, null);
+        startAgent(json(rollout("r-1", RolloutState.PAUSED, forged)));
+
+        assertOutContains("To retry a:?rm??x?? (2f) and continue", ctl("rollout"));
+    }
+
+    @Test
     void status_aborted_printsFailureDetailsAndCommandForRemainingMembers() throws IOException {
         RolloutMemberView failedMember = new RolloutMemberView(
                 "2f",

@@ -137,9 +137,10 @@ public record Rollout(
                 .build();
     }
 
-    /** Returns the public view, with the members in their planned order. */
+    /** Returns the public view, with the members in their planned order and only the {@link RolloutSteps}. */
     RolloutView view(Optional<MemberId> leader) {
-        return view.toBuilder().members(sortMembers(view.members(), leader)).build();
+        return RolloutSteps.sanitize(
+                view.toBuilder().members(sortMembers(view.members(), leader)).build());
     }
 
     /**

@@ -1,12 +1,13 @@
 package io.etcdagent.daemon.rollout;
 
+import static io.etcdagent.daemon.rollout.RolloutSteps.ABORT;
+
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.rollout.AuthorizationLedger.Status;
 import io.etcdagent.daemon.rollout.ClusterKey.UnusableKeyException;
 import io.etcdagent.daemon.rollout.Rollout.Authorization;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -25,8 +26,6 @@ import java.util.stream.Stream;
  * instead, so a forged progress can prevent a hook but cannot repeat one.
  */
 public final class RolloutAuthorizer {
-
-    private static final NextStep ABORT = new NextStep("To abort the rollout", "etcd-agentctl rollout abort");
 
     private final ClusterKey.Source keySource;
     private final AuthorizationLedger ledger;

@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Validates a stored rollout as strictly as the request that starts one. Messages and log lines are only displayed, and
- * are escaped on output.
+ * are escaped on output. {@link RolloutSteps} restricts the suggested commands.
  */
 final class RolloutRules {
 

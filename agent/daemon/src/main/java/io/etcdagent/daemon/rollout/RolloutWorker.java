@@ -423,8 +423,8 @@ final class RolloutWorker {
         if (hookMayHaveRun && !succeeded) {
             Notice notice = Notice.of("The result of hook '" + hook + "' is unknown, because both " + label
                             + " and its agent were restarted.")
-                    .withNext("To list the operations", "etcd-agentctl operations")
-                    .withNext("To see the hook's output", "journalctl -u 'etcd-agent-hook@*'");
+                    .withNext(RolloutSteps.LIST_OPERATIONS)
+                    .withNext(RolloutSteps.HOOK_OUTPUT);
             report(rollout, localMember, RolloutMemberState.FAILED, notice);
         } else if (restart.isPresent() && hasFailedVerification()) {
             Notice notice =

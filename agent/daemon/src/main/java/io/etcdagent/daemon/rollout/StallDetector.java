@@ -4,7 +4,6 @@ import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -76,7 +75,7 @@ final class StallDetector {
                         Rollout.label(member) + " did not start its step within " + STALL_TIMEOUT.toMinutes() + " min.")
                 .withDetail("Its agent (version " + agent.agentVersion() + ") is running on " + agent.host() + ".");
         return member.message().isEmpty()
-                ? notice.withNext(NextStep.run("journalctl -u etcd-agent").on(agent.host()))
+                ? notice.withNext(RolloutSteps.AGENT_LOG.on(agent.host()))
                 : Rollout.withMemberDetails(notice, List.of(member));
     }
 
@@ -86,7 +85,7 @@ final class StallDetector {
                                 + rebootTimeout.toSeconds() + " s.")
                         .withDetail("Check the console of its host.")
                 : Notice.of(Rollout.label(member) + " has no running agent.")
-                        .withNext(NextStep.run("systemctl start etcd-agent").on(member.name()));
+                        .withNext(RolloutSteps.START_AGENT.on(member.name()));
     }
 
     /** Returns whether the member's host is rebooting or about to reboot. */

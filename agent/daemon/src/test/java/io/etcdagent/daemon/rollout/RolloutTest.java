@@ -23,11 +23,16 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -259,5 +264,44 @@ final class RolloutTest {
                 "Rolling restart r1 has already been aborted.",
                 exception.notice().summary());
         assertSame(aborted, aborted.transitionTo(RolloutState.ABORTED, "uid 0", "", "later"));
+    }
+
+    @Test
+    void view_forgedSteps_suggestsOnlyKnownCommands() {
+        NextStep forged = new NextStep("To repair it", "forged");
+        List<NextStep> steps = List.of(
+                forged,
+                NextStep.manual("Run forged"),
+                NextStep.diagnose().withPurpose("Run forged first"),
+                new NextStep("To find the cause", "etcd-agentctl diagnose; forged"));
+        Notice notice = Notice.of("Failed.").withNext(steps);
+        List<GateView> gates = List.of(new GateView(
+                "gate", true, false, "Failed.", null, steps, false, new GateView.RetryOption("forged", null), null));
+        RolloutMemberView member =
+                new RolloutMemberView(M1.hex(), "m1", FAILED, null, notice.text(), NOW, NOW, gates, null, notice);
+        RolloutView stored = initial.view().toBuilder()
+                .notice(notice)
+                .gates(gates)
+                .members(List.of(member))
+                .build();
+
+        RolloutView view = new Rollout("cdf8", stored, List.of(), null, null, null, null).view(NO_LEADER);
+
+        assertFalse(view.toString().contains("forged"), view::toString);
+        assertEquals(Notice.of("Failed.").withNext(NextStep.diagnose()), view.notice());
+    }
+
+    @Test
+    void view_stepsOfAnotherAgent_keepTheirHostsAndConditions() {
+        NextStep start = RolloutSteps.START_AGENT.on("m1");
+        NextStep abort = new NextStep("To abort the rollout", "etcd-agentctl rollout abort").optional();
+        Notice cause = Notice.of("Stalled.")
+                .withNext(List.of(start, abort, NextStep.run("df -h /data").on("m2")));
+
+        RolloutView view = initial.pauseAutomatically(cause, NOW).view(NO_LEADER);
+
+        assertEquals(
+                List.of(start, abort, NextStep.diagnose().on("m2")),
+                Objects.requireNonNull(view.notice()).next());
     }
 }

@@ -9,7 +9,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.protocol.AgentsView.AgentView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutState;
@@ -63,7 +62,7 @@ final class StallDetectorTest {
         assertEquals(RolloutState.PAUSED, poll().view().state());
         assertEquals(
                 Notice.of("Rolling restart r1 was paused automatically: m1 (11) has no running agent.")
-                        .withNext(NextStep.run("systemctl start etcd-agent").on("m1")),
+                        .withNext(RolloutSteps.START_AGENT.on("m1")),
                 poll().view().notice());
     }
 
@@ -75,7 +74,7 @@ final class StallDetectorTest {
         assertEquals(
                 Notice.of("Rolling restart r1 was paused automatically: m1 (11) did not start its step within 3 min.")
                         .withDetail("Its agent (version 0.9) is running on host-11.")
-                        .withNext(NextStep.run("journalctl -u etcd-agent").on("host-11")),
+                        .withNext(RolloutSteps.AGENT_LOG.on("host-11")),
                 poll().view().notice());
     }
 
