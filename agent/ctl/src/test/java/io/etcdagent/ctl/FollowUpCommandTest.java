@@ -74,7 +74,7 @@ class FollowUpCommandTest extends CtlFixture {
     @Test
     void retry_requestRefusedImmediately_isPrinted() throws Exception {
         List<GateView> gates = List.of(
-                failedGate("quorum-without-me", new RetryOption("--allow-outage", null)),
+                failedGate("quorum-after-stop", new RetryOption("--allow-outage", null)),
                 failedGate("caught-up", RetryOption.override(GateId.CAUGHT_UP)));
         Script refusal = FakeAgent.problem(409, Problem.of("urn:x", "Refused", 409, "refused", gates));
 

@@ -47,7 +47,7 @@ public final class RecoverGates {
             hard(GateId.CLUSTER_REACHABLE, RecoverGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configuredMember(), context.cluster())),
             hard(GateId.MEMBER_DEAD, context -> context.evaluateOthers(others -> memberDead(others, context))),
-            hard(GateId.QUORUM_WITHOUT_ME, context -> context.evaluateOthers(RecoverGates::quorumWithoutMe)),
+            hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluateOthers(RecoverGates::quorumAfterStop)),
             soft(
                     GateId.NO_ALARM,
                     context -> StopGates.noAlarm(context.cluster(), Set.of()).withAdvice(SHOW_STEPS)),
@@ -250,7 +250,7 @@ public final class RecoverGates {
      * not increase the quorum size, a learner does not count, and the promotion adds a healthy voter. A single other
      * voter is enough if the local node is not a voter.
      */
-    private static GateResult quorumWithoutMe(OtherMembers others) {
+    private static GateResult quorumAfterStop(OtherMembers others) {
         List<Member> voters = others.voters();
         if (others.hasQuorum()) {
             return pass(
@@ -294,7 +294,7 @@ public final class RecoverGates {
                 && leaders.equals(Set.of(others.local().get().id()));
         return localIsLeader
                 ? fail("The other members still report this member as their leader.", AWAIT_ELECTION)
-                : StopGates.agreedLeader(others, GateId.QUORUM_WITHOUT_ME);
+                : StopGates.agreedLeader(others, GateId.QUORUM_AFTER_STOP);
     }
 
     /** Passes if the agent can run etcd itself. Otherwise lists the steps that replace the member manually. */

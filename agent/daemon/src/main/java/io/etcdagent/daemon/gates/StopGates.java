@@ -55,8 +55,8 @@ public final class StopGates {
             hard(GateId.ALL_MEMBERS_STARTED, context -> context.evaluateOthers(StopGates::allMembersStarted)),
             hard(GateId.OTHERS_HEALTHY, context -> context.evaluateOthers(StopGates::othersHealthy)),
             hard(
-                    GateId.QUORUM_WITHOUT_ME,
-                    context -> context.evaluateOthers(others -> quorumWithoutMe(others, context.allowOutage()))),
+                    GateId.QUORUM_AFTER_STOP,
+                    context -> context.evaluateOthers(others -> quorumAfterStop(others, context.allowOutage()))),
             soft(GateId.NO_ALARM, context -> noAlarm(context.cluster(), Set.of())),
             soft(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(StopGates::noLearnerJoining)),
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(StopGates::oneLeader)),
@@ -281,7 +281,7 @@ public final class StopGates {
      * Passes if the other voters form a quorum. That is impossible with one or two voters, so the operator may accept
      * an outage instead. All other voters must still be healthy, so that the start restores the quorum.
      */
-    private static GateResult quorumWithoutMe(OtherMembers others, boolean allowOutage) {
+    private static GateResult quorumAfterStop(OtherMembers others, boolean allowOutage) {
         if (others.hasQuorum()) {
             return pass(others.describeQuorum());
         }

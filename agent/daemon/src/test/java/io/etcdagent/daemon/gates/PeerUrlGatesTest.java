@@ -33,7 +33,7 @@ final class PeerUrlGatesTest {
                         ClusterFixture.of(5).unreachable(5),
                         NEW_ADDRESS,
                         "others-healthy"),
-                arguments("single member", ClusterFixture.of(1), NEW_ADDRESS, "quorum-without-me"),
+                arguments("single member", ClusterFixture.of(1), NEW_ADDRESS, "quorum-after-stop"),
                 arguments(
                         "single member with an accepted outage",
                         ClusterFixture.of(1).allowOutage(),

@@ -29,10 +29,10 @@ import org.junit.jupiter.api.Test;
 class RecoverGatesTest extends AbstractGatesTest {
 
     /** The gates that fail if the other members cannot be determined. */
-    private static final String PEER_GATES = "member-dead quorum-without-me no-learner-joining one-leader";
+    private static final String PEER_GATES = "member-dead quorum-after-stop no-learner-joining one-leader";
 
     private static final String UNIDENTIFIED_GATES = "member-identified " + PEER_GATES;
-    private static final String QUORUM_GATE = "quorum-without-me";
+    private static final String QUORUM_GATE = "quorum-after-stop";
     private static final ClusterId OTHER_CLUSTER = new ClusterId(0xbad);
     private static final long GIB = 1L << 30;
     private static final Duration STALE_AGE = Duration.ofSeconds(10);
@@ -42,7 +42,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final FailureCause DISK_FULL = new FailureCause.NotRecoverable("no-space", "The disk is full.");
 
     RecoverGatesTest() {
-        super("unit-known cluster-reachable member-identified member-dead quorum-without-me"
+        super("unit-known cluster-reachable member-identified member-dead quorum-after-stop"
                 + " no-alarm no-learner-joining one-leader no-other-disruption lock-available etcd-binary"
                 + " data-directory disk-space data-unusable");
     }
@@ -193,10 +193,10 @@ class RecoverGatesTest extends AbstractGatesTest {
                         localDown().reportsLeader(2, id(1)).reportsLeader(3, id(1)),
                         "peers still report the dead member as leader",
                         "one-leader"),
-                failing(ClusterFixture.withFailedLocalMember(1), "single member", "quorum-without-me one-leader"),
-                failing(ClusterFixture.withFailedLocalMember(2), "two members", "quorum-without-me"),
+                failing(ClusterFixture.withFailedLocalMember(1), "single member", "quorum-after-stop one-leader"),
+                failing(ClusterFixture.withFailedLocalMember(2), "two members", "quorum-after-stop"),
                 passing(ClusterFixture.withFailedLocalMember(2).removed(1), "single remaining voter after a rebuild"),
-                failing(voterAndLearner, "one voter and one learner", "quorum-without-me no-learner-joining"));
+                failing(voterAndLearner, "one voter and one learner", "quorum-after-stop no-learner-joining"));
     }
 
     private static Stream<GateCase> hostCases() {
@@ -296,19 +296,19 @@ class RecoverGatesTest extends AbstractGatesTest {
     void messages_smallCluster_describeDataLossRisk() {
         assertMessages(
                 ClusterFixture.withFailedLocalMember(1),
-                GateId.QUORUM_WITHOUT_ME,
+                GateId.QUORUM_AFTER_STOP,
                 "This member is the only voter, so there is no other copy of the data to recover from.",
                 "lose all writes made after it",
                 "etcd-agentctl rebuild --backup FILE");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2),
-                GateId.QUORUM_WITHOUT_ME,
+                GateId.QUORUM_AFTER_STOP,
                 "m2 (8000000000000002) alone is not a quorum",
                 "run on m2: etcd-agentctl rebuild");
         // The single voter is a quorum and can add this node.
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2).removed(1),
-                GateId.QUORUM_WITHOUT_ME,
+                GateId.QUORUM_AFTER_STOP,
                 "The cluster has one voter, m2 (8000000000000002), as after a rebuild. Once this node has joined, both voters are required");
     }
 
@@ -317,10 +317,10 @@ class RecoverGatesTest extends AbstractGatesTest {
         String m3 = "m3 (8000000000000003)";
         assertMessages(
                 localDown().unreachable(3),
-                GateId.QUORUM_WITHOUT_ME,
+                GateId.QUORUM_AFTER_STOP,
                 m3 + " is unreachable: refused.",
                 "etcd-agentctl diagnose");
-        assertMessages(localDown().rolledBack(3), GateId.QUORUM_WITHOUT_ME, m3 + " was rolled back");
+        assertMessages(localDown().rolledBack(3), GateId.QUORUM_AFTER_STOP, m3 + " was rolled back");
         assertMessages(
                 localDown().listAge(Duration.ofMinutes(5)),
                 GateId.CLUSTER_REACHABLE,
@@ -328,7 +328,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 "etcd-agentctl diagnose");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),
-                GateId.QUORUM_WITHOUT_ME,
+                GateId.QUORUM_AFTER_STOP,
                 "Only 2 healthy voters would remain; 3 are required.");
         ClusterFixture otherCluster = localDown().servedBy(id(9), OTHER_CLUSTER);
         assertMessages(otherCluster, GateId.CLUSTER_REACHABLE, "of cluster bad");

@@ -26,17 +26,17 @@ import org.junit.jupiter.api.Test;
 class StopGatesTest extends AbstractGatesTest {
 
     /** The gates that fail if the local member cannot be identified. */
-    private static final String MEMBER_GATES = "cluster-reachable all-members-started others-healthy quorum-without-me"
+    private static final String MEMBER_GATES = "cluster-reachable all-members-started others-healthy quorum-after-stop"
             + " no-learner-joining one-leader caught-up stable-quorum same-member";
 
-    private static final String UNHEALTHY_GATES = "others-healthy quorum-without-me";
+    private static final String UNHEALTHY_GATES = "others-healthy quorum-after-stop";
     private static final String UNREACHABLE_GATES = UNHEALTHY_GATES + " caught-up";
     private static final ClusterId OTHER_CLUSTER = new ClusterId(0xbad);
     private static final Duration TEN_SECONDS = Duration.ofSeconds(10);
 
     StopGatesTest() {
         super(
-                "unit-known cluster-reachable all-members-started others-healthy quorum-without-me no-alarm"
+                "unit-known cluster-reachable all-members-started others-healthy quorum-after-stop no-alarm"
                         + " no-learner-joining one-leader caught-up stable-quorum no-other-disruption lock-available same-member");
     }
 
@@ -195,9 +195,9 @@ class StopGatesTest extends AbstractGatesTest {
         ClusterFixture localLearner =
                 threeMembers().learner(1).reportsLeader(2, id(2)).reportsLeader(3, id(2));
         return Stream.of(
-                failing(ClusterFixture.of(1), "single member", "quorum-without-me"),
+                failing(ClusterFixture.of(1), "single member", "quorum-after-stop"),
                 passing(ClusterFixture.of(1).allowOutage(), "single member, outage accepted"),
-                failing(ClusterFixture.of(2), "two members", "quorum-without-me"),
+                failing(ClusterFixture.of(2), "two members", "quorum-after-stop"),
                 passing(ClusterFixture.of(2).allowOutage(), "two members, outage accepted"),
                 failing(
                         ClusterFixture.of(2).readFails(2).allowOutage(),
@@ -211,11 +211,11 @@ class StopGatesTest extends AbstractGatesTest {
                 failing(
                         ClusterFixture.of(1).learner(1).allowOutage(),
                         "no voters, outage accepted",
-                        "quorum-without-me no-learner-joining"),
+                        "quorum-after-stop no-learner-joining"),
                 failing(
                         ClusterFixture.of(1).learner(2),
                         "one voter and one learner",
-                        "quorum-without-me no-learner-joining"));
+                        "quorum-after-stop no-learner-joining"));
     }
 
     private static Stream<GateCase> coordinationCases() {
@@ -287,7 +287,7 @@ class StopGatesTest extends AbstractGatesTest {
 
     @Test
     void rootCauses_unreachablePeer_omitCaughtUp() {
-        assertRootCauses(threeMembers().unreachable(3), GateId.OTHERS_HEALTHY, GateId.QUORUM_WITHOUT_ME);
+        assertRootCauses(threeMembers().unreachable(3), GateId.OTHERS_HEALTHY, GateId.QUORUM_AFTER_STOP);
     }
 
     @Test
@@ -337,14 +337,14 @@ class StopGatesTest extends AbstractGatesTest {
                 threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),
                 GateId.ONE_LEADER,
                 "m2 (8000000000000002), m3 (8000000000000003) have no leader.");
-        assertMessages(ClusterFixture.of(2).allowOutage(), GateId.QUORUM_WITHOUT_ME, "The operator accepted an outage");
+        assertMessages(ClusterFixture.of(2).allowOutage(), GateId.QUORUM_AFTER_STOP, "The operator accepted an outage");
         assertMessages(
                 ClusterFixture.of(2),
-                GateId.QUORUM_WITHOUT_ME,
+                GateId.QUORUM_AFTER_STOP,
                 "2 are required. The cluster would be unavailable until this member has restarted.",
                 "an outage cannot be avoided");
         ClusterFixture twoOfFiveLost = ClusterFixture.of(5).unreachable(2).unreachable(3);
-        assertMessages(twoOfFiveLost, GateId.QUORUM_WITHOUT_ME, "Only 2 healthy voters would remain; 3 are required.");
+        assertMessages(twoOfFiveLost, GateId.QUORUM_AFTER_STOP, "Only 2 healthy voters would remain; 3 are required.");
         assertMessages(
                 threeMembers().unit(Optional.empty()), GateId.UNIT_KNOWN, "", "systemctl status etcd-main.service");
     }

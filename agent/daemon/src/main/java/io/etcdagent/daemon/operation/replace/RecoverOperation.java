@@ -54,7 +54,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
 
     /** The gates that must pass before a resumed removal. They depend on neither the lock nor the diagnosis. */
     private static final Set<GateId> REMOVAL_GATES =
-            Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_WITHOUT_ME, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
+            Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_AFTER_STOP, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
