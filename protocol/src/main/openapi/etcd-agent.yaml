@@ -1193,7 +1193,7 @@ components:
       description: The gate names of this version. Later versions may add more, so `GateView.name` is not restricted to these values.
       type: string
       enum:
-        [unit-known, cluster-reachable, all-members-started, others-healthy, quorum-after-stop, no-alarm,
+        [unit-state, cluster-reachable, all-members-started, others-healthy, quorum-after-stop, no-alarm,
          no-learner-joining, one-leader, caught-up, stable-quorum,
          no-other-disruption, lock-available, same-member, peer-tls, disk-space,
          next-start, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,

@@ -12,7 +12,7 @@ import java.util.stream.Stream;
  */
 public enum GateId implements WireEnum {
     // Before a stop
-    UNIT_KNOWN,
+    UNIT_STATE,
     CLUSTER_REACHABLE,
     ALL_MEMBERS_STARTED,
     OTHERS_HEALTHY,

@@ -45,8 +45,8 @@ public final class JoinGates {
     /** The gates in display order. */
     public static final List<Gate<JoinContext>> GATES = List.of(
             hard(
-                    GateId.UNIT_KNOWN,
-                    context -> StopGates.unitKnown(
+                    GateId.UNIT_STATE,
+                    context -> StopGates.unitState(
                             context.host().observation(), context.host().manualCommands())),
             hard(GateId.ETCD_BINARY, context -> etcdBinary(context.host())),
             hard(GateId.NOT_A_MEMBER, JoinGates::notAMember),

@@ -35,7 +35,7 @@ public final class RebuildGates {
 
     /** The gates in display order. */
     public static final List<Gate<RebuildContext>> GATES = List.of(
-            hard(GateId.UNIT_KNOWN, context -> StopGates.unitKnown(context.observation(), context.manualCommands())),
+            hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
             hard(GateId.NO_QUORUM, RebuildGates::noQuorum),
             soft(GateId.MEMBERS_LOST, RebuildGates::membersLost),
             hard(GateId.DATA_SOURCE, context -> dataSource(context.source())),

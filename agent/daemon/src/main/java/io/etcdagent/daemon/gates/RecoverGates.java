@@ -43,7 +43,7 @@ public final class RecoverGates {
 
     /** The gates in display order. */
     public static final List<Gate<RecoverContext>> GATES = List.of(
-            hard(GateId.UNIT_KNOWN, context -> StopGates.unitKnown(context.observation(), context.manualCommands())),
+            hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
             hard(GateId.CLUSTER_REACHABLE, RecoverGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configuredMember(), context.cluster())),
             hard(GateId.MEMBER_DEAD, context -> context.evaluateOthers(others -> memberDead(others, context))),
@@ -220,7 +220,7 @@ public final class RecoverGates {
                     stop);
         }
         if (observation.unit().isEmpty()) {
-            return StopGates.unitKnown(observation, context.manualCommands()).withCause(GateId.UNIT_KNOWN);
+            return StopGates.unitState(observation, context.manualCommands()).withCause(GateId.UNIT_STATE);
         }
         UnitState unit = observation.unit().get();
         boolean starting = unit.activeState() == UnitState.ActiveState.ACTIVATING && !unit.isAutoRestarting();

@@ -228,7 +228,7 @@ public final class RemovalGates {
 
     /** Returns the gate that passes if the agent can control the unit. */
     public static GateView checkUnit(HealthObservation observation, ManualCommands manualCommands) {
-        return StopGates.unitKnown(observation, manualCommands).toView(GateId.UNIT_KNOWN);
+        return StopGates.unitState(observation, manualCommands).toView(GateId.UNIT_STATE);
     }
 
     /**

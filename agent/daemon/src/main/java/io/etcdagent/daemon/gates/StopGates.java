@@ -47,7 +47,7 @@ public final class StopGates {
 
     /** The gates in display order. */
     public static final List<Gate<StopContext>> GATES = List.of(
-            hard(GateId.UNIT_KNOWN, context -> unitKnown(context.observation(), context.manualCommands())),
+            hard(GateId.UNIT_STATE, context -> unitState(context.observation(), context.manualCommands())),
             hard(
                     GateId.CLUSTER_REACHABLE,
                     context -> clusterReachable(
@@ -147,7 +147,7 @@ public final class StopGates {
     }
 
     /** Passes if systemd reports the unit's state. Otherwise the agent could not stop or start the unit either. */
-    static GateResult unitKnown(HealthObservation observation, ManualCommands manualCommands) {
+    static GateResult unitState(HealthObservation observation, ManualCommands manualCommands) {
         NextStep checkUnit = new NextStep("To check the unit", manualCommands.status());
         if (observation.unit().isEmpty()) {
             return fail(describeUnitError(observation), checkUnit);

@@ -246,9 +246,9 @@ class RebuildGatesTest {
     }
 
     @Test
-    void unitKnown_missingUnitState_fails() {
+    void unitState_missingUnitState_fails() {
         cluster.unit(Optional.empty());
 
-        assertHardFailure(GateId.UNIT_KNOWN);
+        assertHardFailure(GateId.UNIT_STATE);
     }
 }

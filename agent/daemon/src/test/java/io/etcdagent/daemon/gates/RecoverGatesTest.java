@@ -42,7 +42,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final FailureCause DISK_FULL = new FailureCause.NotRecoverable("no-space", "The disk is full.");
 
     RecoverGatesTest() {
-        super("unit-known cluster-reachable member-identified member-dead quorum-after-stop"
+        super("unit-state cluster-reachable member-identified member-dead quorum-after-stop"
                 + " no-alarm no-learner-joining one-leader no-other-disruption lock-available etcd-binary"
                 + " data-directory disk-space data-unusable");
     }
@@ -72,11 +72,11 @@ class RecoverGatesTest extends AbstractGatesTest {
     static Stream<GateCase> missingEvidenceCases() {
         Optional<ConfiguredMember> withoutUrl = Optional.of(configured("m1", Optional.of(id(1))));
         return Stream.of(
-                failing(localDown().unit(Optional.empty()), "unit state unavailable", "unit-known member-dead"),
+                failing(localDown().unit(Optional.empty()), "unit state unavailable", "unit-state member-dead"),
                 failing(
                         localDown().unit(Optional.of(ClusterFixture.unit(ActiveState.UNKNOWN, Optional.empty()))),
                         "unrecognized unit state",
-                        "unit-known"),
+                        "unit-state"),
                 failing(localDown().noMemberList(), "no member list", "cluster-reachable " + UNIDENTIFIED_GATES),
                 failing(localDown().listAge(Duration.ofMillis(1)), "stale member list", "cluster-reachable"),
                 failing(localDown().configured(Optional.empty()), "settings unavailable", UNIDENTIFIED_GATES),
@@ -254,7 +254,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     void rootCauses_omitDependentGates() {
         assertRootCauses(localDown().noMemberList(), GateId.CLUSTER_REACHABLE);
         assertRootCauses(localDown().configured(Optional.empty()), GateId.MEMBER_IDENTIFIED);
-        assertRootCauses(localDown().unit(Optional.empty()), GateId.UNIT_KNOWN);
+        assertRootCauses(localDown().unit(Optional.empty()), GateId.UNIT_STATE);
         assertRootCauses(localDown().data(MOUNT_POINT), GateId.DATA_DIRECTORY);
     }
 

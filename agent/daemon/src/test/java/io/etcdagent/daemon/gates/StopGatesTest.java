@@ -36,7 +36,7 @@ class StopGatesTest extends AbstractGatesTest {
 
     StopGatesTest() {
         super(
-                "unit-known cluster-reachable all-members-started others-healthy quorum-after-stop no-alarm"
+                "unit-state cluster-reachable all-members-started others-healthy quorum-after-stop no-alarm"
                         + " no-learner-joining one-leader caught-up stable-quorum no-other-disruption lock-available same-member");
     }
 
@@ -51,8 +51,8 @@ class StopGatesTest extends AbstractGatesTest {
     /** Missing evidence must fail a gate. */
     static Stream<GateCase> missingEvidenceCases() {
         return Stream.of(
-                failing(threeMembers().unit(Optional.empty()), "unit state unavailable", "unit-known"),
-                failing(threeMembers().unit(unit(ActiveState.UNKNOWN)), "unrecognized unit state", "unit-known"),
+                failing(threeMembers().unit(Optional.empty()), "unit state unavailable", "unit-state"),
+                failing(threeMembers().unit(unit(ActiveState.UNKNOWN)), "unrecognized unit state", "unit-state"),
                 failing(threeMembers().noMemberList(), "no member list", MEMBER_GATES),
                 failing(threeMembers().listAge(Duration.ofMillis(1)), "stale member list", "cluster-reachable"),
                 failing(threeMembers().local(Optional.empty()), "local member ID unknown", MEMBER_GATES),
@@ -346,6 +346,6 @@ class StopGatesTest extends AbstractGatesTest {
         ClusterFixture twoOfFiveLost = ClusterFixture.of(5).unreachable(2).unreachable(3);
         assertMessages(twoOfFiveLost, GateId.QUORUM_AFTER_STOP, "Only 2 healthy voters would remain; 3 are required.");
         assertMessages(
-                threeMembers().unit(Optional.empty()), GateId.UNIT_KNOWN, "", "systemctl status etcd-main.service");
+                threeMembers().unit(Optional.empty()), GateId.UNIT_STATE, "", "systemctl status etcd-main.service");
     }
 }
