@@ -69,9 +69,9 @@ scenario_preflight_blocks_restart() {
     for line in ETCD_FORCE_NEW_CLUSTER=true ETCD_QUOTA_BACKEND_BYTES=8G ETCD_DATA_DIR=/var/lib/etcd/other \
         ETCD_PEER_KEY_FILE=/etc/ssl/etcd/ssl/ca.pem ETCD_INITIAL_ADVERTISE_PEER_URLS=https://host2:2390; do
         printf '%s\n' "$line" >>"$(host_root host2)$(settings_file)"
-        assert exits_with 3 ctl host2 restart && assert output_contains next-start && assert exits_with 2 on_host host2 etcd-agent --check-config &&
-            assert output_contains "PROBLEM" && assert exits_with 0 ctl host2 health && assert output_contains next-start &&
-            assert exits_with 1 ctl host2 diagnose && assert output_contains next-start || fail "with $line" || return 1
+        assert exits_with 3 ctl host2 restart && assert output_contains preflight && assert exits_with 2 on_host host2 etcd-agent --check-config &&
+            assert output_contains "PROBLEM" && assert exits_with 0 ctl host2 health && assert output_contains preflight &&
+            assert exits_with 1 ctl host2 diagnose && assert output_contains preflight || fail "with $line" || return 1
         # shellcheck disable=SC2016 # for sed
         on_host host2 sed -i '$d' "$(settings_file)"
     done

@@ -1033,7 +1033,7 @@ components:
         id:
           type: string
           description: A stable identifier. New checks may be added.
-          examples: [disk-free, quota-usage, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, binary-replaced, next-start, backup-age, other-cluster]
+          examples: [disk-free, quota-usage, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, binary-replaced, preflight, backup-age, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         message: { type: string, description: A human-readable result. }
         value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }
@@ -1196,7 +1196,7 @@ components:
         [unit-state, cluster-reachable, all-members-started, others-healthy, quorum-after-stop, no-alarm,
          no-learner-joining, one-leader, caught-up, stable-quorum,
          no-other-disruption, lock-available, same-member, peer-tls, disk-space,
-         next-start, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
+         preflight, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
          settled, member-identified, member-dead, etcd-binary, data-directory, data-unusable,
          not-a-member, no-client-data, can-add-learner, unique-member, peer-connectivity, no-quorum, members-lost,
          data-source, intact-data, wal-applied, latest-data, confirmed, host-lost, remaining-quorum, peer-url,
@@ -1273,7 +1273,7 @@ components:
          certificate-expired, certificate-authority, certificate-names, tls-rejected, no-quorum, quorum-unknown,
          corrupt, no-space, member-absent, member-flapping,
          clock-drift, peer-unreachable, slow-disk, settings-rejected, crashed-loading-data,
-         unknown-error, next-start, start-blocked, cluster-replaced, cluster-rebuilt]
+         unknown-error, preflight, start-blocked, cluster-replaced, cluster-rebuilt]
 
     RecoveryAdvice:
       description: |

@@ -82,7 +82,7 @@ public enum DiagnosisId implements WireEnum {
     UNKNOWN_ERROR,
 
     // Reported by the preflight
-    NEXT_START,
+    PREFLIGHT,
     START_BLOCKED,
 
     // Reported when a node would join a cluster that has replaced the node's original cluster

@@ -27,7 +27,7 @@ public enum GateId implements WireEnum {
     SAME_MEMBER,
     PEER_TLS,
     DISK_SPACE,
-    NEXT_START,
+    PREFLIGHT,
 
     // After a start
     UNIT_ACTIVE,

@@ -18,7 +18,7 @@ import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.coordination.InvalidValues;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
-import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
+import io.etcdagent.daemon.diagnosis.PreflightDiagnosis;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.http.TlsListener;
@@ -206,7 +206,7 @@ final class HostServices implements AgentCore.Extension {
     /** Diagnoses the local member, including preflight findings for its next start. */
     DiagnosisReport diagnose() {
         AtomicReference<DiagnosisReport> report = new AtomicReference<>();
-        diagnosisMutex.run(() -> report.set(NextStartDiagnosis.merge(diagnostics.get(), runPreflight())));
+        diagnosisMutex.run(() -> report.set(PreflightDiagnosis.merge(diagnostics.get(), runPreflight())));
         return Objects.requireNonNull(report.get());
     }
 

@@ -55,7 +55,7 @@ public final class PeerUrlGates {
                 .ifPresent(
                         settings -> gates.add(peerListener(settings).toView(GateId.PEER_LISTENER, false, overrides)));
         gates.add(PeerTlsGate.check(cluster, context.manualCommands().unit()));
-        gates.add(NextStartGate.checkRestart(preflight.excluding(Set.of(PreflightFinding.Kind.PEER_URL_MISMATCH))));
+        gates.add(PreflightGate.checkRestart(preflight.excluding(Set.of(PreflightFinding.Kind.PEER_URL_MISMATCH))));
         return Gate.pruneCauses(gates);
     }
 

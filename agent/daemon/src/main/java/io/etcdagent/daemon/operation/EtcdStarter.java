@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightFinding.Severity;
 import io.etcdagent.daemon.preflight.PreflightReport;
@@ -33,7 +33,7 @@ public final class EtcdStarter {
             if (mostSevere.severity() == Severity.UNKNOWN) {
                 throw new UnitException(mostSevere.message());
             }
-            throw new UnsafeStartException(NextStartGate.checkStart(report));
+            throw new UnsafeStartException(PreflightGate.checkStart(report));
         }
         unit.start();
     }

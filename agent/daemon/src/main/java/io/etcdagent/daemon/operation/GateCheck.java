@@ -9,8 +9,8 @@ import io.etcdagent.daemon.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.gates.PeerTlsGate;
+import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.gates.StopGates;
 import io.etcdagent.daemon.gates.StopGates.LockState;
@@ -87,14 +87,14 @@ public final class GateCheck implements OperationGates {
 
     @Override
     public List<GateView> dryRun(OperationRequest request) {
-        return appendNextStartGate(request, evaluateWithoutLock(request));
+        return appendPreflightGate(request, evaluateWithoutLock(request));
     }
 
     /** {@inheritDoc} Skips the slow preflight if all other gates pass, because the operation runs it anyway. */
     @Override
     public List<GateView> failedGates(OperationRequest request) {
         List<GateView> failedGates = Gate.failed(evaluateWithoutLock(request));
-        return failedGates.isEmpty() ? failedGates : Gate.failed(appendNextStartGate(request, failedGates));
+        return failedGates.isEmpty() ? failedGates : Gate.failed(appendPreflightGate(request, failedGates));
     }
 
     /**
@@ -110,7 +110,7 @@ public final class GateCheck implements OperationGates {
         RecordState recordState = recordStateUnderLock(run, recordWritten, disruption -> false);
         List<GateView> gates = evaluate(
                 run.request(), observation, lockState, recordState, run.node().member());
-        return recordWritten ? gates : appendNextStartGate(run.request(), gates);
+        return recordWritten ? gates : appendPreflightGate(run.request(), gates);
     }
 
     private List<GateView> evaluateWithoutLock(OperationRequest request) {
@@ -144,10 +144,10 @@ public final class GateCheck implements OperationGates {
         return gates;
     }
 
-    private List<GateView> appendNextStartGate(OperationRequest request, List<GateView> otherGates) {
+    private List<GateView> appendPreflightGate(OperationRequest request, List<GateView> otherGates) {
         List<GateView> gates = new ArrayList<>(otherGates);
         if (isFollowedByStart(request)) {
-            gates.add(NextStartGate.checkRestart(localEtcd.runPreflight()));
+            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight()));
         }
         return gates;
     }

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
@@ -34,7 +34,7 @@ final class StartOperation extends Operation {
     @Override
     protected OperationResult run() throws InterruptedException {
         run.inheritBaseline(observer.observeCluster());
-        GateView gate = checkNextStart();
+        GateView gate = checkPreflight();
         if (!gate.passed()) {
             return OperationResult.refused(run.request().kind(), List.of(gate));
         }
@@ -52,13 +52,13 @@ final class StartOperation extends Operation {
     @Override
     protected OperationResult dryRun() {
         enterDryRun();
-        return dryRunResult(List.of(checkNextStart()));
+        return dryRunResult(List.of(checkPreflight()));
     }
 
-    private GateView checkNextStart() {
-        GateView gate = NextStartGate.checkStart(lifecycle.starter().runPreflight());
+    private GateView checkPreflight() {
+        GateView gate = PreflightGate.checkStart(lifecycle.starter().runPreflight());
         // A running etcd is only verified, so the outcome of its next start is irrelevant.
-        return !gate.passed() && isUnitActive() ? GateView.pass(GateId.NEXT_START, "etcd is already running.") : gate;
+        return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.") : gate;
     }
 
     private boolean isUnitActive() {

@@ -13,7 +13,7 @@ public final class UnsafeStartException extends Exception {
         this.gate = gate;
     }
 
-    /** Returns the failed {@code next-start} gate. */
+    /** Returns the failed {@code preflight} gate. */
     GateView gate() {
         return gate;
     }

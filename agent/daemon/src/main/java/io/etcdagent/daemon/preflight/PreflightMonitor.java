@@ -80,7 +80,7 @@ public final class PreflightMonitor implements AutoCloseable {
         loop.wake();
     }
 
-    /** Returns the {@code next-start} health check, or empty until the first preflight has completed. */
+    /** Returns the {@code preflight} health check, or empty until the first preflight has completed. */
     public Optional<CheckView> latestCheck() {
         return Optional.ofNullable(latestCheck);
     }

@@ -26,7 +26,7 @@ public record PreflightReport(List<PreflightFinding> findings, Optional<PeerSett
     public record PeerSettings(List<URI> advertisedUrls, boolean listening, boolean pending) {}
 
     /** The ID of the health check that shows a report. */
-    public static final String CHECK_ID = "next-start";
+    public static final String CHECK_ID = "preflight";
 
     public static final PreflightReport PASSED = new PreflightReport(List.of());
 

@@ -1,7 +1,7 @@
 /**
  * Checks whether etcd's next start would succeed and whether it would harm the cluster.
  *
- * <p>{@link HostPreflight} lists the checks. Its report backs the {@code next-start} gate before a restart or reboot,
+ * <p>{@link HostPreflight} lists the checks. Its report backs the {@code preflight} gate before a restart or reboot,
  * guards every start, and appears in {@code health}, {@code diagnose} and {@code --check-config}.
  */
 @NullMarked

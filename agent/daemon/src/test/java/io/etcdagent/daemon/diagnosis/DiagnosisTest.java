@@ -367,7 +367,7 @@ final class DiagnosisTest {
 
         assertEquals(
                 diagnosis,
-                NextStartDiagnosis.merge(
+                PreflightDiagnosis.merge(
                         diagnosis,
                         new PreflightReport(List.of(
                                 new PreflightFinding(PreflightFinding.Kind.NO_DATA, "No data.", "Recover it")))));

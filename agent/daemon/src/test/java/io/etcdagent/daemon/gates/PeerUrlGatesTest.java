@@ -51,7 +51,7 @@ final class PeerUrlGatesTest {
                         "certificate lacks the address",
                         ClusterFixture.of(3),
                         preflight(9, true, Kind.INVALID_CERTIFICATE),
-                        "next-start"));
+                        "preflight"));
     }
 
     @ParameterizedTest(name = "{0}")

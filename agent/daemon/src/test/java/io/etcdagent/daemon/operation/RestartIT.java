@@ -188,7 +188,7 @@ final class RestartIT {
         OperationView result = restart();
 
         assertEquals(OperationState.REFUSED, result.state(), result::toString);
-        assertEquals(GateId.NEXT_START.wireName(), Gate.joinNames(result.gates()));
+        assertEquals(GateId.PREFLIGHT.wireName(), Gate.joinNames(result.gates()));
         assertFalse(calls.contains("stop"), calls.toString());
         assertEquals(Optional.empty(), remainingRecord);
     }

@@ -25,7 +25,7 @@ import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -515,8 +515,8 @@ final class HostPreflightIT {
         Path loop = directory.resolve("loop");
         variables.put("ETCD_DATA_DIR", Files.createSymbolicLink(loop, loop).toString());
 
-        assertFalse(NextStartGate.checkRestart(check(view)).passed());
-        assertTrue(NextStartGate.checkReplacement(check(view), OperationKind.RECOVER)
+        assertFalse(PreflightGate.checkRestart(check(view)).passed());
+        assertTrue(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER)
                 .passed());
     }
 
@@ -535,7 +535,7 @@ final class HostPreflightIT {
     void check_forceNewCluster_blocksRecovery() throws IOException {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
 
-        assertFalse(NextStartGate.checkReplacement(check(view), OperationKind.RECOVER)
+        assertFalse(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER)
                 .passed());
     }
 

@@ -168,7 +168,7 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/GateCheck",
-                            "gates.add(NextStartGate.checkRestart(localEtcd.runPreflight()));",
+                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight()));",
                             "")),
             new Rule(
                     "a harmful start is refused",

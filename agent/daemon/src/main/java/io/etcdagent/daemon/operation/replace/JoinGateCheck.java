@@ -15,7 +15,7 @@ import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.JoinGates;
 import io.etcdagent.daemon.gates.JoinGates.HostState;
 import io.etcdagent.daemon.gates.JoinGates.JoinContext;
-import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.operation.ClusterObserver;
@@ -66,7 +66,7 @@ final class JoinGateCheck implements OperationGates {
     }
 
     /** The results of the checks that take too long to repeat just before the point of no return. */
-    private record SlowChecks(Optional<String> permissionError, List<String> peerErrors, GateView nextStart) {}
+    private record SlowChecks(Optional<String> permissionError, List<String> peerErrors, GateView preflight) {}
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
@@ -167,7 +167,7 @@ final class JoinGateCheck implements OperationGates {
             slowChecks = new SlowChecks(
                     findPermissionError(endpoint),
                     services.peerCheck().checkOutbound(cluster.servingVoters(), etcdDown),
-                    NextStartGate.checkReplacement(services.preflight().check(cluster), OperationKind.JOIN));
+                    PreflightGate.checkReplacement(services.preflight().check(cluster), OperationKind.JOIN));
         }
         long maxDbSize =
                 cluster.statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
@@ -183,7 +183,7 @@ final class JoinGateCheck implements OperationGates {
                         services.memberData().checkWithoutSnapshot(maxDbSize)),
                 lock,
                 GateCheck.overrides(request)));
-        gates.add(slowChecks.nextStart());
+        gates.add(slowChecks.preflight());
         return new Evaluation(
                 gates,
                 Optional.of(cluster),

@@ -9,7 +9,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
@@ -270,7 +270,7 @@ final class RebuildOperation extends Operation {
     private List<GateView> checkGates(RebuildEvidence evidence) {
         List<GateView> gates =
                 new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), GateCheck.overrides(run.request())));
-        gates.add(NextStartGate.checkReplacement(localEtcd.runPreflight(), OperationKind.REBUILD));
+        gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.REBUILD));
         return gates;
     }
 

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.gates.StopGates.LockState;
@@ -189,7 +189,7 @@ final class RecoverGateCheck implements OperationGates {
                         cause,
                         localEtcd.unit().manualCommands()),
                 GateCheck.overrides(request)));
-        gates.add(NextStartGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER));
+        gates.add(PreflightGate.checkReplacement(localEtcd.runPreflight(), OperationKind.RECOVER));
         return gates;
     }
 

@@ -14,9 +14,9 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /** Allows etcd to be stopped or started only if the preflight accepts its next start. */
-public final class NextStartGate {
+public final class PreflightGate {
 
-    private NextStartGate() {}
+    private PreflightGate() {}
 
     /** Checks a restart. Fails unless the member would start again safely. */
     public static GateView checkRestart(PreflightReport report) {
@@ -45,14 +45,14 @@ public final class NextStartGate {
     private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers) {
         String evidence = report.summary(blockers);
         if (blockers.isEmpty()) {
-            return GateView.pass(GateId.NEXT_START, evidence);
+            return GateView.pass(GateId.PREFLIGHT, evidence);
         }
         Map<Boolean, List<NextStep>> byManual = blockers.stream()
                 .flatMap(finding -> finding.nextSteps().stream())
                 .collect(Collectors.partitioningBy(step -> step.command() == null));
         List<NextStep> manualSteps = byManual.getOrDefault(true, List.of());
         GateView gate = GateView.fail(
-                GateId.NEXT_START,
+                GateId.PREFLIGHT,
                 evidence,
                 byManual.getOrDefault(false, List.of()).toArray(NextStep[]::new));
         return manualSteps.isEmpty() ? gate : gate.withRemedy(NextStep.join(manualSteps));

@@ -12,11 +12,11 @@ import java.util.List;
 import java.util.Set;
 
 /** Merges the preflight findings about etcd's next start into a diagnosis of its current state. */
-public final class NextStartDiagnosis {
+public final class PreflightDiagnosis {
 
     private static final Set<Kind> DATA_FINDINGS = Set.of(Kind.NO_DATA, Kind.NO_DATABASE, Kind.WRONG_DATA);
 
-    private NextStartDiagnosis() {}
+    private PreflightDiagnosis() {}
 
     public static DiagnosisReport merge(DiagnosisReport report, PreflightReport preflight) {
         List<FindingView> findings = new ArrayList<>(report.findings());
@@ -80,7 +80,7 @@ public final class NextStartDiagnosis {
         }
         boolean dataFinding = DATA_FINDINGS.contains(finding.kind());
         return new FindingView(
-                DiagnosisId.NEXT_START.wireName(),
+                DiagnosisId.PREFLIGHT.wireName(),
                 finding.message(),
                 null,
                 List.of(),

@@ -14,19 +14,19 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-final class NextStartDiagnosisTest {
+final class PreflightDiagnosisTest {
 
     @ParameterizedTest
     @CsvSource({
-        "true, , FORCE_NEW_CLUSTER, next-start",
-        "true, , INVALID_CERTIFICATE, next-start",
-        "true, , NO_DATA, next-start",
+        "true, , FORCE_NEW_CLUSTER, preflight",
+        "true, , INVALID_CERTIFICATE, preflight",
+        "true, , NO_DATA, preflight",
         "true, , IGNORED_SETTINGS, ''",
         "true, , NOT_CHECKED, ''",
-        "false, NOT_RECOMMENDED, VERSION_SKEW, next-start other",
-        "false, NOT_RECOMMENDED, IGNORED_SETTINGS, other next-start",
+        "false, NOT_RECOMMENDED, VERSION_SKEW, preflight other",
+        "false, NOT_RECOMMENDED, IGNORED_SETTINGS, other preflight",
         "false, RECOMMENDED, NO_DATA, other",
-        "false, RECOMMENDED, SETTINGS_REJECTED, other next-start"
+        "false, RECOMMENDED, SETTINGS_REJECTED, other preflight"
     })
     void merge_addsOnlyUnexplainedPreflightFindings(
             boolean healthy, @Nullable RecoveryAdvice existingAdvice, Kind kind, String expected) {
@@ -37,7 +37,7 @@ final class NextStartDiagnosisTest {
                 new DiagnosisReport("1", "m1", "host1", healthy, "", findings, List.of(), List.of(), List.of(), "");
 
         DiagnosisReport merged =
-                NextStartDiagnosis.merge(report, new PreflightReport(List.of(new PreflightFinding(kind, "", ""))));
+                PreflightDiagnosis.merge(report, new PreflightReport(List.of(new PreflightFinding(kind, "", ""))));
 
         assertEquals(expected, merged.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
     }
