@@ -322,18 +322,21 @@ scenario_rebuild_with_running_survivor() {
     assert destroy_disks host2 && assert on_host host1 systemctl stop etcd && assert rebuild && assert restore_cluster_state
 }
 
-# A lagging member forces a new cluster. The dropped members have the only copies of the latest writes.
+# A lagging member forces a new cluster. The dropped members have the only copies of the latest writes, although the
+# new cluster soon has a higher commit index.
 scenario_rebuild_restores_writes_after_fork() {
-    assert on_host host3 systemctl stop etcd && assert write_tracked_keys || return 1
+    assert on_host host3 systemctl stop etcd && assert write_keys host1 /tracked 30 || return 1
     printf 'ETCD_FORCE_NEW_CLUSTER=true\n' >>"$(host_root host3)$(settings_file)"
-    assert on_host host3 systemctl start etcd && assert await 60 diagnosis_contains host1 'has writes that the cluster lacks' &&
+    assert on_host host3 systemctl start etcd && assert write_keys host3 /forked 100 &&
+        assert await 60 diagnosis_contains host1 'writes that the cluster lacks' &&
         assert exits_with 3 ctl host1 recover --yes || return 1
     # shellcheck disable=SC2016 # for sed
     assert on_host host3 sed -i '$d' "$(settings_file)" && assert on_host host3 systemctl stop etcd && assert rebuild &&
         assert exits_with 0 etcdctl_with_long_timeout host1 get /tracked/30 && assert output_contains kept && assert restore_cluster_state
 }
 
-write_tracked_keys() { local n; for n in $(seq 30); do etcdctl_with_long_timeout host1 put "/tracked/$n" kept >/dev/null || return 1; done; }
+# write_keys HOST PREFIX COUNT
+write_keys() { local n; for n in $(seq "$3"); do etcdctl_with_long_timeout "$1" put "$2/$n" kept >/dev/null || return 1; done; }
 diagnosis_contains() { api "$1" /v1/diagnosis | grep -qF "$2"; }
 
 # destroy_disks HOST…: destroys the disks of these hosts simultaneously, under write load. The hosts then boot with

@@ -185,14 +185,15 @@ final class Diagnosis {
         RecoveryAdvice recovery = failure.recovery();
         if (recovery == RecoveryAdvice.RECOMMENDED) {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
-            boolean aheadOfCluster = DiskEvidence.isAheadOfCluster(evidence);
+            Optional<String> writeLossRisk = DiskEvidence.findRiskOfWriteLoss(evidence);
             boolean confirmed = match.results().stream().allMatch(ConditionResult::isMet);
-            if (aheadOfCluster) {
+            if (writeLossRisk.isPresent()) {
+                reasons.add(writeLossRisk.get());
                 steps.addAll(NextSteps.keepOrReplace(evidence));
             } else {
                 steps.addAll(confirmed ? NextSteps.replace(evidence) : NextSteps.confirmFirst());
             }
-            recovery = confirmed && !aheadOfCluster ? recovery : RecoveryAdvice.OPERATOR_DECISION;
+            recovery = confirmed && writeLossRisk.isEmpty() ? recovery : RecoveryAdvice.OPERATOR_DECISION;
         }
         return new FindingView(
                 failure.id().wireName(),

@@ -75,7 +75,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
 
     /**
      * Diagnoses the member. Blocks for one health check, two journalctl calls and one systemctl call. If the member is
-     * down, reading the WAL takes up to a few more seconds, as does checking the database file after a crash.
+     * down, reading the WAL takes up to 25 s more, as does checking the database file after a crash.
      */
     @Override
     public DiagnosisReport get() {

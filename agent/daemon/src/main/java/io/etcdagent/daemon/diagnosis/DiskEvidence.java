@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
@@ -17,6 +18,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.regex.Matcher;
@@ -33,6 +35,7 @@ import java.util.regex.Pattern;
  * @param walError the reason why the WAL could not be read
  * @param databaseIndex the last index that the database file has applied; empty unless etcd is down and has a snapshot
  * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
+ * @param storedVoters the voters according to the database file; empty if it is missing or unreadable
  */
 record DiskEvidence(
         Path directory,
@@ -45,7 +48,8 @@ record DiskEvidence(
         Optional<WalSummary> wal,
         Optional<String> walError,
         OptionalLong databaseIndex,
-        Optional<String> databaseCorruption) {
+        Optional<String> databaseCorruption,
+        Set<MemberId> storedVoters) {
 
     enum DirectoryState {
         MISSING,
@@ -310,17 +314,44 @@ record DiskEvidence(
                                 : "."));
     }
 
-    /** Returns whether the local WAL has committed entries that no other member of its serving cluster has. */
-    static boolean isAheadOfCluster(Evidence evidence) {
-        ClusterView cluster = evidence.cluster();
-        WalSummary summary = evidence.disk().flatMap(DiskEvidence::wal).orElse(null);
-        if (summary == null || cluster.servingVoters().stream().allMatch(evidence::isLocal)) {
+    /** Returns why the local data may contain acknowledged writes that its serving cluster lacks, or empty if not. */
+    static Optional<String> findRiskOfWriteLoss(Evidence evidence) {
+        DiskEvidence disk = evidence.disk().orElse(null);
+        if (disk == null || evidence.cluster().servingVoters().stream().allMatch(evidence::isLocal)) {
+            return Optional.empty();
+        }
+        if (disk.isAheadOf(evidence.cluster())) {
+            return Optional.of("This member has writes that the cluster lacks.");
+        }
+        return disk.mayBeForkedFrom(evidence)
+                ? Optional.of("This member may have writes that the cluster lacks. Fewer than two of the "
+                        + disk.storedVoters.size()
+                        + " voters in its data are still members, as after --force-new-cluster.")
+                : Optional.empty();
+    }
+
+    private boolean isAheadOf(ClusterView cluster) {
+        return wal.isPresent()
+                && walOwner(cluster).isPresent()
+                && Long.compareUnsigned(cluster.maxCommitIndex(), commitIndex(wal.get())) < 0;
+    }
+
+    /**
+     * Returns whether another member may have been started with force-new-cluster. That keeps the cluster ID, removes
+     * all other members, and drops the entries that the member had not committed (restartAsStandaloneNode in etcd 3.5).
+     * New writes soon overtake the local commit index, and a compaction makes the hashes incomparable, so the member
+     * list is the only lasting evidence.
+     */
+    private boolean mayBeForkedFrom(Evidence evidence) {
+        List<Member> remaining = evidence.members().stream()
+                .filter(member -> storedVoters.contains(member.id()))
+                .toList();
+        Optional<MemberId> owner = walOwner(evidence.cluster());
+        // A member that applied its own removal shares the cluster's log up to that entry.
+        if (storedVoters.size() < 2 || (owner.isPresent() && !storedVoters.contains(owner.get()))) {
             return false;
         }
-        boolean sameCluster = summary.identity()
-                .map(owner -> new ClusterId(owner.clusterId()))
-                .equals(cluster.members().map(MemberList::clusterId));
-        return sameCluster && Long.compareUnsigned(cluster.maxCommitIndex(), commitIndex(summary)) < 0;
+        return remaining.isEmpty() ? owner.isPresent() : remaining.size() == 1 && !evidence.isLocal(remaining.get(0));
     }
 
     private static String describeEnd(WalSummary summary) {

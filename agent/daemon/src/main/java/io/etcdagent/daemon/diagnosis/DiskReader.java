@@ -2,6 +2,7 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
@@ -24,8 +25,10 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -35,8 +38,11 @@ import org.jspecify.annotations.Nullable;
  */
 public final class DiskReader {
 
-    /** Enough for several hundred megabytes on a healthy disk, and short enough for an interactive request. */
-    private static final Duration READ_TIMEOUT = Duration.ofSeconds(4);
+    /**
+     * Applies to the WAL and to the database file separately. It is enough for about a gigabyte on a busy host, and both
+     * reads together end within the 60 s that etcd-agentctl waits for a response.
+     */
+    private static final Duration READ_TIMEOUT = Duration.ofSeconds(25);
 
     /** Matches TERM-INDEX.snap (server/etcdserver/api/snap/snapshotter.go). */
     private static final Pattern SNAPSHOT_NAME = Pattern.compile("^[0-9a-f]{16}-([0-9a-f]{16})\\.snap$");
@@ -107,7 +113,8 @@ public final class DiskReader {
                 wal,
                 walError.map(reason -> "Cannot read the WAL: " + reason),
                 etcdDown && snapshotIndex.isPresent() ? readDatabaseIndex(databaseFile) : OptionalLong.empty(),
-                checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty());
+                checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty(),
+                readVoters(databaseFile));
     }
 
     /** Returns the paths that change when the member's data is replaced or repaired, or its owner changes. */
@@ -132,18 +139,35 @@ public final class DiskReader {
         }
     }
 
+    /** Returns the voters that the database file lists, or none if the file is missing or unreadable. */
+    private static Set<MemberId> readVoters(Path file) {
+        try {
+            return MvccStore.read(file, MvccStore::members).value().members().stream()
+                    .filter(member -> !member.learner())
+                    .map(member -> MemberId.parse(member.id()))
+                    .collect(Collectors.toUnmodifiableSet());
+        } catch (IOException | CorruptionException | IllegalArgumentException e) {
+            return Set.of();
+        }
+    }
+
     /** Runs the same check as {@code db check}. Returns empty if the file is intact or the check timed out. */
     private synchronized Optional<String> findDatabaseCorruption(Path file) {
         FileChange version = FileChange.latest(List.of(file)).orElse(null);
         if (!Objects.equals(version, checkedDatabaseVersion)) {
+            try {
+                databaseCorruption = checkDatabase(file).orElse(null);
+            } catch (IOException | UncheckedIOException e) {
+                // Not cached, because a later check may finish. The diagnosis suggests db check, which has no timeout.
+                return Optional.empty();
+            }
             checkedDatabaseVersion = version;
-            databaseCorruption = checkDatabase(file).orElse(null);
         }
         return Optional.ofNullable(databaseCorruption)
                 .map(corruption -> "The database check failed: " + corruption + ".");
     }
 
-    private Optional<String> checkDatabase(Path file) {
+    private Optional<String> checkDatabase(Path file) throws IOException {
         Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
         try {
             BoltCheck.CheckResult result = MvccStore.read(
@@ -157,9 +181,6 @@ public final class DiskReader {
             return result.corruptions().stream().findFirst().map(Object::toString);
         } catch (CorruptionException e) {
             return Optional.of(e.corruption().toString());
-        } catch (IOException | UncheckedIOException e) {
-            // The diagnosis then suggests db check, which has no timeout.
-            return Optional.empty();
         }
     }
 

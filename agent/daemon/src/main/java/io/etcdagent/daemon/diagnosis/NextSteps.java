@@ -66,7 +66,7 @@ final class NextSteps {
     }
 
     /**
-     * Returns the options for a member with committed entries that the serving cluster lacks, as after
+     * Returns the options for a member that may have committed entries that the serving cluster lacks, as after
      * force-new-cluster on a stale member.
      */
     static List<NextStep> keepOrReplace(Evidence evidence) {
@@ -75,7 +75,7 @@ final class NextSteps {
                 .toList();
         List<NextStep> steps = new ArrayList<>(List.of(
                 new NextStep(
-                                "This member has writes that the cluster lacks. To keep them and lose the cluster's later writes",
+                                "To keep this member's writes and lose the cluster's later writes",
                                 "systemctl stop {quoted-unit}")
                         .on(servingHosts)
                         .optional(),

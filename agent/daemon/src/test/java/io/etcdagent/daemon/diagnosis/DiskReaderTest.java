@@ -15,6 +15,8 @@ import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.datadir.testing.BoltFileWriter;
+import io.etcdagent.datadir.testing.BoltFileWriter.Entry;
 import io.etcdagent.datadir.testing.WalWriter;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalSummary;
@@ -223,6 +225,73 @@ final class DiskReaderTest {
         writeWal(ClusterFixture.id(2), ClusterFixture.CLUSTER_ID);
         assertFinding(
                 DiagnosisId.MEMBER_ID_MISMATCH, "The WAL belongs to member m2 ", diagnoseStoppedMember(LAST_INDEX));
+    }
+
+    /** The cluster's commit index is far beyond the end of the local WAL in all of these cases. */
+    @Test
+    void diagnose_removedMember_requiresDecisionIfClusterMayBeForked() throws IOException {
+        writeWal();
+        writeDatabase(1, 2, 3);
+        assertEquals(RecoveryAdvice.RECOMMENDED, adviceAfterRemoval(cluster -> {}));
+        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> cluster.removed(3)));
+        assertEquals(
+                RecoveryAdvice.OPERATOR_DECISION,
+                adviceAfterRemoval(cluster -> cluster.removed(3).voter(4, "m4").voter(5, "m5")));
+    }
+
+    @Test
+    void diagnose_forkWhoseFirstMemberWasReplaced_requiresDecision() throws IOException {
+        writeWal();
+        writeDatabase(1, 4, 5);
+        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> {}));
+    }
+
+    @Test
+    void diagnose_forkAndMissingWal_requiresDecision() throws IOException {
+        writeWal();
+        Files.delete(segment);
+        writeDatabase(1, 2, 3);
+        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> cluster.removed(3)));
+    }
+
+    @Test
+    void diagnose_memberThatAppliedItsRemoval_isNotForked() throws IOException {
+        writeWal();
+        writeDatabase(2, 3);
+        assertEquals(RecoveryAdvice.RECOMMENDED, adviceAfterRemoval(cluster -> cluster.removed(3)));
+    }
+
+    private RecoveryAdvice adviceAfterRemoval(Consumer<ClusterFixture> otherChanges) {
+        EvidenceFixture fixture =
+                stopped().cluster(cluster -> cluster.removed(1)).cluster(otherChanges);
+        return diagnose(fixture, Map.of(), new FakeUnit()).findings().get(0).recovery();
+    }
+
+    /** Writes a database file that lists these members as voters. */
+    private void writeDatabase(int... voters) throws IOException {
+        List<Entry> members = Arrays.stream(voters)
+                .mapToObj(number -> new Entry(ClusterFixture.id(number).hex(), "{}"))
+                .toList();
+        Files.write(
+                directory.resolve("member/snap/db"),
+                new BoltFileWriter(4096, 16).inlineBucket("members", members).write());
+    }
+
+    @Test
+    void read_databaseCheckTimeout_isNotCached() throws IOException {
+        writeWal();
+        Files.write(
+                directory.resolve("member/snap/db"),
+                new BoltFileWriter(4096, 16)
+                        .bucket("key", List.of(new Entry("not a revision", "")))
+                        .write());
+        long[] clock = {0, Duration.ofHours(1).toNanos()};
+        DiskReader reader = new DiskReader(LockTable.system(), () -> clock[0] += clock[1]);
+        assertEquals(
+                Optional.empty(), reader.read(member(directory), false, true).databaseCorruption());
+        clock[1] = 0;
+        assertTrue(
+                reader.read(member(directory), false, true).databaseCorruption().isPresent());
     }
 
     @Test

@@ -28,6 +28,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.function.Consumer;
 
 /** Builds evidence for member m1 of an initially healthy cluster led by m2. */
@@ -96,7 +97,8 @@ final class EvidenceFixture {
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.empty(),
-                Optional.empty());
+                Optional.empty(),
+                Set.of());
     }
 
     static DiskEvidence diskWithoutData(DirectoryState state) {
@@ -144,7 +146,8 @@ final class EvidenceFixture {
                 Optional.of(wal),
                 Optional.empty(),
                 OptionalLong.empty(),
-                Optional.empty()));
+                Optional.empty(),
+                Set.of()));
     }
 
     EvidenceFixture diskUnknown() {
