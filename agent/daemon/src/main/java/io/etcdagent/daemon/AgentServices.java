@@ -81,7 +81,7 @@ public final class AgentServices {
                 config.keys().highWaterMarks(),
                 host.identity().host(),
                 time);
-        cluster = new ClusterServices(coreConfig, host, state, rollbacks::losses, counters);
+        cluster = new ClusterServices(coreConfig, host, state, rollbacks::lossesIn, counters);
         HostServices services =
                 new HostServices(configTracker, platform, host, state, cluster, rollbacks, tls, backupHooks);
         core = new AgentCore(coreConfig, host, state, cluster, services.newDataAccess(), counters, services);

@@ -30,7 +30,7 @@ import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.Supplier;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
@@ -57,10 +57,14 @@ public final class ClusterServices {
     /**
      * Creates the services without contacting etcd.
      *
-     * @param dataLoss returns the rollbacks detected so far
+     * @param dataLoss returns the rollbacks detected so far in a cluster
      */
     public ClusterServices(
-            CoreConfig config, LocalHost host, LocalState state, Supplier<DataLoss> dataLoss, EventCounters counters) {
+            CoreConfig config,
+            LocalHost host,
+            LocalState state,
+            Function<ClusterId, DataLoss> dataLoss,
+            EventCounters counters) {
         this.config = config;
         this.host = host;
         Time time = host.time();

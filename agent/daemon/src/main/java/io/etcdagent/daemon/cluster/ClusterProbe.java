@@ -34,6 +34,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -162,7 +163,7 @@ public final class ClusterProbe {
     private final MemberCache cache;
     private final ExecutorService executor;
     private final Time time;
-    private final Supplier<DataLoss> dataLoss;
+    private final Function<ClusterId, DataLoss> dataLoss;
     private final BootstrapPeers bootstrapPeers;
 
     /** Read once per probe, because responses are looked up by endpoint. */
@@ -185,7 +186,7 @@ public final class ClusterProbe {
             MemberCache cache,
             ExecutorService executor,
             Time time,
-            Supplier<DataLoss> dataLoss,
+            Function<ClusterId, DataLoss> dataLoss,
             BootstrapPeers bootstrapPeers) {
         this.connections = connections;
         this.localEndpointSource = localEndpointSource;
@@ -256,8 +257,12 @@ public final class ClusterProbe {
         return Optional.of(previous.toBuilder()
                 .observations(refreshed)
                 .observedAtNanos(time.nanos())
-                .dataLoss(dataLoss.get())
+                .dataLoss(findDataLoss(previous.members()))
                 .build());
+    }
+
+    private DataLoss findDataLoss(Optional<MemberList> list) {
+        return list.map(MemberList::clusterId).map(dataLoss).orElse(DataLoss.NONE);
     }
 
     private ClusterView probe(boolean withAlarms) throws InterruptedException {
@@ -304,7 +309,7 @@ public final class ClusterProbe {
                 .alarmsFailure(alarms.failure())
                 .observedAtNanos(time.nanos())
                 .clusterMismatch(mismatch)
-                .dataLoss(dataLoss.get())
+                .dataLoss(findDataLoss(list))
                 .build();
         lastView = view;
         return view;

@@ -606,6 +606,14 @@ public final class RollbackDetector implements AutoCloseable {
         return marks;
     }
 
+    /**
+     * Returns the {@link #losses} if they belong to the given cluster. After the agent has switched to a rebuilt
+     * cluster, the detector holds those of the old one until its next run. Thread-safe.
+     */
+    public DataLoss lossesIn(ClusterId id) {
+        return state.clusterId().equals(id.hex()) ? losses() : DataLoss.NONE;
+    }
+
     /** Returns the highest known position of the given cluster. Does not require a quorum. Thread-safe. */
     public HighWater highWater(ClusterId id) {
         PersistedState current = state;

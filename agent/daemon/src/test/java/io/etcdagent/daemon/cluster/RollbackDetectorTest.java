@@ -73,6 +73,18 @@ class RollbackDetectorTest {
         assertEquals(losses, open().losses(), "after an agent restart");
     }
 
+    @Test
+    void lossesIn_otherCluster_isNone() {
+        RollbackDetector detector = open();
+        advanceTo(detector, "A", 100);
+        logStartup("B", 7, 10);
+        evaluate(detector, "B", Observations.unreachable(1));
+
+        ClusterId current = Observations.voter(1, 100).status().orElseThrow().clusterId();
+        assertEquals(Set.of(LOCAL_ID), detector.lossesIn(current).members().keySet());
+        assertEquals(DataLoss.NONE, detector.lossesIn(new ClusterId(current.value() + 1)));
+    }
+
     /** An agent that starts while etcd is running must not compare later writes with the startup state. */
     @Test
     void evaluate_agentRestartedInSameInvocation_detectsNoRollback() {

@@ -33,7 +33,7 @@ public final class TestObserver implements AutoCloseable {
                 new MemberCache(stateDirectory, new SystemTime()),
                 executor,
                 new SystemTime(),
-                () -> DataLoss.NONE,
+                clusterId -> DataLoss.NONE,
                 BootstrapPeers.NONE);
     }
 

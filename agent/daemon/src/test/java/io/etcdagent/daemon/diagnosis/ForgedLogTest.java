@@ -18,6 +18,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -141,7 +142,8 @@ final class ForgedLogTest {
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.of(50),
-                Optional.empty());
+                Optional.empty(),
+                Set.of());
 
         DiagnosisReport report = assertCause(
                 DiagnosisId.DATABASE_BEHIND_SNAPSHOT,
