@@ -24,6 +24,7 @@ import java.util.Random;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -385,6 +386,53 @@ class AgentSimulationTest {
     @Test
     void randomFaults_preserveInvariantsAndConverge() {
         Scheduler.runMany(300, AgentSimulationTest::randomFaultsScenario);
+    }
+
+    /** Gives a restart a reason to abort after it has created its record. Random faults rarely hit this window. */
+    static void abortedRestartScenario(Scheduler scheduler) {
+        Cluster cluster = new Cluster(scheduler);
+        cluster.injectFreezes = false;
+        scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
+        int fault = cluster.random.nextInt(4);
+        if (fault == 0) {
+            cluster.restartAll();
+            return;
+        }
+        SimulatedHost host = cluster.hosts.get(0);
+        host.submit(OperationKind.RESTART);
+        scheduler.waitUntil(() -> cluster.hasRecord(host) || host.isIdle(), Duration.ofMinutes(2), "await record");
+        switch (fault) {
+            case 1 -> host.checkpoints().failNextWrites(Integer.MAX_VALUE);
+            case 2 -> cluster.hosts.get(1).unit().kill(Duration.ofSeconds(20));
+            default -> host.unit().beforeTimerCheck(() -> host.freeze(MAX_CHECK_AGE.plusSeconds(1)));
+        }
+        scheduler.waitUntil(host::isIdle, Duration.ofMinutes(1), "await the end of the restart");
+        cluster.clearFaults();
+        cluster.awaitConvergence(() -> {});
+    }
+
+    @Test
+    @Tag("long")
+    void restart_faultBeforeStop_preservesInvariants() {
+        Scheduler.runMany(20, AgentSimulationTest::abortedRestartScenario);
+    }
+
+    /** An agent is frozen just before its stop until it has lost the lock, so that only its record excludes others. */
+    static void frozenAgentScenario(Scheduler scheduler) {
+        Cluster cluster = new Cluster(scheduler);
+        cluster.injectFreezes = false;
+        scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
+        SimulatedHost host = cluster.hosts.get(0);
+        host.submit(OperationKind.RESTART);
+        await(scheduler, host.unit()::isDownAfterStop, "about to stop");
+        host.freeze(Duration.ofSeconds(55));
+        cluster.hosts.get(1).submit(OperationKind.RESTART);
+        cluster.awaitConvergence(() -> {});
+    }
+
+    @Test
+    void restart_agentFrozenBeforeStop_excludesOthers() {
+        Scheduler.runMany(3, AgentSimulationTest::frozenAgentScenario);
     }
 
     /** Restarts one member and, during its stop, injects a fault that the random scenario rarely produces. */

@@ -13,6 +13,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -121,16 +123,13 @@ class JoinPathSimulationTest {
                             .isVoter(node.runningData().memberId());
         }
 
-        private void run() {
+        /** Submits the request, injects the faults, and repeats the request until the targets are voters. */
+        private void run(Consumer<Repair> faults) {
             JoinPathInvariants invariants = new JoinPathInvariants(fixture, host);
             invariants.register();
             addSituationInvariant();
             fixture.submit(host, request());
-            for (Phase phase : PHASES) {
-                if (random.nextInt(4) == 0 && awaitMomentIn(phase)) {
-                    injectFaults(phase);
-                }
-            }
+            faults.accept(this);
             fixture.etcd.setLossRate(0);
             fixture.etcd.healPartitions();
             fixture.awaitIdle(host);
@@ -146,6 +145,35 @@ class JoinPathSimulationTest {
                     () -> fixture.etcd
                             .committedKeys(SimulatedAgent.KEYS.disruption())
                             .isEmpty());
+        }
+
+        private void injectRandomFaults() {
+            for (Phase phase : PHASES) {
+                if (random.nextInt(4) == 0 && awaitMomentIn(phase)) {
+                    injectFaults(phase);
+                }
+            }
+        }
+
+        private void crashDuringBootstrap() {
+            if (awaitMomentIn(Phase.BOOTSTRAP)) {
+                host.crash(Duration.ofSeconds(1));
+            }
+        }
+
+        /** Checks the start barrier at every step of the installation, and cuts the power once it is complete. */
+        private void cutPowerAfterInstallation() {
+            scheduler.addInvariant(
+                    "the start is blocked from the removal until the new data is installed",
+                    () -> isMember(lastId) || host.unit().isStartBlocked() || hasNewData());
+            assertTrue(fixture.awaitPhase(host, Phase.START));
+            host.unit().setEnabled(true);
+            host.reboot();
+            assertTrue(hasNewData() && !host.unit().isStartBlocked(), "the power cut undid the installation");
+        }
+
+        private boolean hasNewData() {
+            return host.data().filter(data -> !data.memberId().equals(lastId)).isPresent();
         }
 
         /** Returns false if the operation ends first. The staging etcd runs so briefly that it must be aimed at. */
@@ -244,12 +272,29 @@ class JoinPathSimulationTest {
             fixture.awaitIdle(host);
             fixture.settle();
             fixture.awaitIdle(host);
-            assertTrue(isVoter(last), "a member that was running again was removed");
+            assertTrue(isMember(lastId), "a member that was running again was removed");
         }
     }
 
     static void scenario(Scheduler scheduler) {
-        new Repair(scheduler, Situation.values()[scheduler.random().nextInt(Situation.values().length)]).run();
+        new Repair(scheduler, Situation.values()[scheduler.random().nextInt(Situation.values().length)])
+                .run(Repair::injectRandomFaults);
+    }
+
+    static void interruptedBootstrapScenario(Scheduler scheduler) {
+        new Repair(scheduler, Situation.STOPPED).run(Repair::crashDuringBootstrap);
+    }
+
+    static void installationScenario(Scheduler scheduler) {
+        new Repair(scheduler, Situation.STOPPED).run(Repair::cutPowerAfterInstallation);
+    }
+
+    static void twoWipedScenario(Scheduler scheduler) {
+        new Repair(scheduler, Situation.TWO_WIPED).run(repair -> {});
+    }
+
+    static void liveReplacementScenario(Scheduler scheduler) {
+        new Repair(scheduler, Situation.REPLACE_LIVE).run(repair -> {});
     }
 
     static void revivedMemberScenario(Scheduler scheduler) {
@@ -266,5 +311,17 @@ class JoinPathSimulationTest {
     @Test
     void deadMemberReturns_isNotRemoved() {
         Scheduler.runMany(2, JoinPathSimulationTest::revivedMemberScenario);
+    }
+
+    @Test
+    @Tag("long")
+    void agentCrashDuringBootstrap_preservesOrderAndJoins() {
+        Scheduler.runMany(4, JoinPathSimulationTest::interruptedBootstrapScenario);
+    }
+
+    @Test
+    @Tag("long")
+    void powerCutAfterInstallation_keepsNewData() {
+        Scheduler.runMany(2, JoinPathSimulationTest::installationScenario);
     }
 }

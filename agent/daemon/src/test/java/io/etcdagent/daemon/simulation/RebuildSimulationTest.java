@@ -16,7 +16,9 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -26,8 +28,22 @@ import org.junit.jupiter.api.Test;
  */
 class RebuildSimulationTest {
 
-    /** An agent has recorded the position of a write that was acknowledged this long ago. */
+    /** {@code RollbackDetector} records the cluster's position at the latest after this many entries. */
+    private static final int HIGH_WATER_ENTRIES = 64;
+
+    /** Exceeds the time that an agent needs to record the position after those entries. */
     private static final Duration HIGH_WATER_DELAY = Duration.ofMinutes(1);
+
+    /** Whether the member on which the rebuild runs has missed writes before the outage. */
+    private enum Lag {
+        NONE,
+        /** The host was powered off. */
+        UNNOTICED,
+        /** The member was stopped, but it has missed too few entries for its agent to record them. */
+        UNRECORDED,
+        /** The member was stopped, and its agent has recorded the cluster's position. */
+        RECORDED
+    }
 
     private static final class Outage {
         private final RepairFixture fixture;
@@ -42,9 +58,9 @@ class RebuildSimulationTest {
         /** The writes that a new cluster must contain. */
         private List<AcknowledgedWrite> requiredWrites = List.of();
 
-        private Outage(Scheduler scheduler) {
+        private Outage(Scheduler scheduler, int... sizes) {
             this.scheduler = scheduler;
-            fixture = new RepairFixture(scheduler, 2, 3, 3, 5, 5);
+            fixture = new RepairFixture(scheduler, sizes);
             random = fixture.random;
             int survivorCount = 1 + random.nextInt(fixture.hosts.size() / 2);
             survivors = fixture.hosts.subList(0, survivorCount);
@@ -59,13 +75,22 @@ class RebuildSimulationTest {
                 rebuildDespiteQuorum();
                 return;
             }
-            loseQuorum();
+            loseQuorum(random.nextBoolean() ? Lag.NONE : fixture.pick(List.of(Lag.values())), random.nextInt(3) == 0);
+            rebuild(() -> random.nextBoolean() && injectFault());
+        }
+
+        /**
+         * Requests the rebuild and checks its outcome.
+         *
+         * @param fault called after the request; returns whether it has injected a fault
+         */
+        private void rebuild(BooleanSupplier fault) throws Exception {
             boolean wasRunning = node.phase() != EtcdNode.Phase.DOWN;
             host.unit()
                     .onAgentStart(() ->
                             assertTrue(wasRunning || !hasOldData(), "the agent starts a member that it found stopped"));
             fixture.submit(host, request());
-            boolean disturbed = random.nextBoolean() && injectFault();
+            boolean disturbed = fault.getAsBoolean();
             fixture.awaitIdle(host);
             host.crashBeforeFileChange(Area.DATA, 0, false);
             fixture.settle();
@@ -113,23 +138,22 @@ class RebuildSimulationTest {
             assertEquals(epoch, node.epoch(), "a member of a healthy cluster was stopped");
         }
 
-        private void loseQuorum() {
-            boolean lagging = random.nextInt(3) == 0;
-            boolean unnoticed = lagging && random.nextBoolean();
-            if (unnoticed) {
+        private void loseQuorum(Lag lag, boolean powerFailure) {
+            if (lag == Lag.UNNOTICED) {
                 host.powerOff();
-            } else if (lagging) {
+            } else if (lag != Lag.NONE) {
                 host.unit().stopByHand();
             }
-            scheduler.sleep(
-                    scheduler.randomDuration(
-                            Duration.ofSeconds(5),
-                            HIGH_WATER_DELAY.multipliedBy(lagging ? 2 : 0).plusSeconds(10)),
-                    "write");
-            long recordedUntil = unnoticed ? 0 : scheduler.nanos() - HIGH_WATER_DELAY.toNanos();
+            scheduler.sleep(Duration.ofSeconds(10), "write");
+            long recordedUntil = lag == Lag.RECORDED ? scheduler.nanos() : 0;
+            if (lag == Lag.RECORDED) {
+                for (int i = 0; i < HIGH_WATER_ENTRIES; i++) {
+                    fixture.clients.write(lostHosts.get(0).name());
+                }
+                scheduler.sleep(HIGH_WATER_DELAY, "let the agent record the position");
+            }
             fixture.clients.write(host.name());
             // A power failure at this moment leaves the last write only in the WAL.
-            boolean powerFailure = random.nextInt(3) == 0;
             if (powerFailure) {
                 host.unit().setEnabled(random.nextBoolean());
                 survivors.forEach(SimulatedHost::reboot);
@@ -159,14 +183,25 @@ class RebuildSimulationTest {
             switch (random.nextInt(4)) {
                 case 0 -> host.reboot();
                 case 1 -> host.crashBeforeFileChange(Area.DATA, 1 + random.nextInt(15), random.nextBoolean());
-                default -> {
-                    host.crash(Duration.ofMinutes(2));
-                    if (!host.unit().isStartBlocked() && hasOldData()) {
-                        restoreOldQuorum();
-                    }
-                }
+                default -> crashAndRestoreOldQuorum();
             }
             return true;
+        }
+
+        /** Returns false if the rebuild ends before the fault. */
+        private boolean crashBeforeInstallation() {
+            boolean reached = fixture.awaitPhase(host, Phase.MOVE_ASIDE);
+            if (reached) {
+                crashAndRestoreOldQuorum();
+            }
+            return reached;
+        }
+
+        private void crashAndRestoreOldQuorum() {
+            host.crash(Duration.ofMinutes(2));
+            if (!host.unit().isStartBlocked() && hasOldData()) {
+                restoreOldQuorum();
+            }
         }
 
         /** The lost hosts return while the agent is dead, with or without the local member, and may be lost again. */
@@ -230,11 +265,55 @@ class RebuildSimulationTest {
     }
 
     static void scenario(Scheduler scheduler) throws Exception {
-        new Outage(scheduler).run();
+        new Outage(scheduler, 2, 3, 3, 5, 5).run();
+    }
+
+    // The following scenarios select outages that are rare among the random ones.
+
+    static void rejectedAgentScenario(Scheduler scheduler) {
+        new Outage(scheduler, 3).rebuildDespiteQuorum();
+    }
+
+    static void laggingMemberScenario(Scheduler scheduler) throws Exception {
+        Outage outage = new Outage(scheduler, 3);
+        outage.loseQuorum(Lag.RECORDED, /* powerFailure= */ false);
+        outage.rebuild(() -> false);
+    }
+
+    /** The rebuild succeeds, although the old cluster has used higher revisions and can regain its quorum. */
+    static void unnoticedLagScenario(Scheduler scheduler) throws Exception {
+        Outage outage = new Outage(scheduler, 3);
+        outage.loseQuorum(Lag.UNNOTICED, /* powerFailure= */ false);
+        outage.rebuild(() -> false);
+    }
+
+    /** A second survivor has the latest writes, but cannot report them, because it has restarted without a quorum. */
+    static void silentSurvivorScenario(Scheduler scheduler) throws Exception {
+        Outage outage = new Outage(scheduler, 4);
+        outage.loseQuorum(Lag.UNNOTICED, /* powerFailure= */ true);
+        outage.rebuild(() -> false);
+    }
+
+    static void powerFailureScenario(Scheduler scheduler) throws Exception {
+        Outage outage = new Outage(scheduler, 2);
+        outage.loseQuorum(Lag.NONE, /* powerFailure= */ true);
+        outage.rebuild(() -> false);
+    }
+
+    static void returningQuorumScenario(Scheduler scheduler) throws Exception {
+        Outage outage = new Outage(scheduler, 3);
+        outage.loseQuorum(Lag.NONE, /* powerFailure= */ false);
+        outage.rebuild(outage::crashBeforeInstallation);
     }
 
     @Test
     void randomOutage_keepsAllWritesOrChangesNothing() {
         Scheduler.runMany(4, RebuildSimulationTest::scenario);
+    }
+
+    @Test
+    @Tag("long")
+    void quorumReturnsWhileAgentIsDown_keepsAllWrites() {
+        Scheduler.runMany(4, RebuildSimulationTest::returningQuorumScenario);
     }
 }

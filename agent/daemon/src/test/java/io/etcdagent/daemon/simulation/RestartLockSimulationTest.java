@@ -160,8 +160,8 @@ class RestartLockSimulationTest {
         }
     }
 
-    static void scenario(Scheduler scheduler) {
-        SimulatedEtcd etcd = new SimulatedEtcd(scheduler, HOSTS);
+    /** Registers the invariants and starts the agents. */
+    private static List<Host> startHosts(Scheduler scheduler, SimulatedEtcd etcd) {
         List<Host> hosts = new ArrayList<>();
         scheduler.addInvariant(
                 "at most one host is in the critical section",
@@ -170,6 +170,23 @@ class RestartLockSimulationTest {
                 "at most one agent believes it holds the lock",
                 () -> hosts.stream().filter(Host::holdsLock).count() <= 1);
         HOSTS.forEach(name -> hosts.add(new Host(scheduler, etcd, name)));
+        return hosts;
+    }
+
+    /** Freezes the holder for longer than its lease is valid, sometimes while a response is on its way. */
+    static void frozenHolderScenario(Scheduler scheduler) {
+        List<Host> hosts = startHosts(scheduler, new SimulatedEtcd(scheduler, HOSTS));
+        Duration freezeTime = RestartLock.LEASE_TTL.multipliedBy(2);
+        for (int i = 0; i < FAULT_COUNT; i++) {
+            scheduler.sleepSteps(scheduler.random().nextInt(60));
+            hosts.stream().filter(Host::holdsLock).forEach(host -> host.agent.freeze(freezeTime));
+            scheduler.sleep(freezeTime, "let the lease expire");
+        }
+    }
+
+    static void scenario(Scheduler scheduler) {
+        SimulatedEtcd etcd = new SimulatedEtcd(scheduler, HOSTS);
+        List<Host> hosts = startHosts(scheduler, etcd);
 
         for (int i = 0; i < FAULT_COUNT; i++) {
             if (scheduler.random().nextBoolean()) {
@@ -216,5 +233,10 @@ class RestartLockSimulationTest {
     @Test
     void randomFaults_preserveMutualExclusionAndProgress() {
         Scheduler.runMany(500, RestartLockSimulationTest::scenario);
+    }
+
+    @Test
+    void frozenHolder_losesLock() {
+        Scheduler.runMany(20, RestartLockSimulationTest::frozenHolderScenario);
     }
 }

@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.simulation;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.ByteArrayOutputStream;
@@ -10,6 +12,7 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -31,24 +34,41 @@ import org.junit.jupiter.api.io.TempDir;
  * have their own tests.
  *
  * <p>Every test run checks that the mutations still apply and compile. Simulating them takes minutes, so it runs only
- * if {@code -Dsimulation.rules} is set to {@code all} (as in {@code packaging/test.sh --all}) or to part of a rule
- * name.
+ * if {@code -Dsimulation.rules} is set to {@code all} (as in {@code packaging/test.sh --all}) or to a regular
+ * expression that matches part of a rule name. A removal counts as detected only if the failing schedule passes with the
+ * unchanged code.
  */
 class SafetyRulesTest {
 
     /** Relative to the module directory, which is the working directory of the tests. */
     private static final Path SOURCE_ROOT = Path.of("src/main/java/io/etcdagent/daemon");
 
-    private static final int MAX_SCHEDULES = 2_000;
+    private static final int MAX_SCHEDULES = Integer.getInteger("simulation.runs", 2_000);
+
+    private static final Duration SEARCH_TIMEOUT = Duration.ofMinutes(10);
+
+    private static final String ROW_FORMAT = "%-68s %9s  %s%n";
 
     private enum Simulation {
         AGENTS,
+        ABORTED_RESTART,
+        FROZEN_AGENT,
         RARE_FAULTS,
         HARMFUL_START,
         LOCK,
+        FROZEN_HOLDER,
         JOIN_PATH,
+        INTERRUPTED_BOOTSTRAP,
+        INSTALLATION,
+        TWO_WIPED,
+        LIVE_REPLACEMENT,
         REVIVED_MEMBER,
-        REBUILD,
+        REJECTED_AGENT,
+        LAGGING_MEMBER,
+        UNNOTICED_LAG,
+        SILENT_SURVIVOR,
+        POWER_FAILURE,
+        RETURNING_QUORUM,
         EMPTY_DIRECTORY,
         LARGE_DATABASE,
         LEARNER;
@@ -56,12 +76,24 @@ class SafetyRulesTest {
         private Scheduler.Scenario scenario() {
             return switch (this) {
                 case AGENTS -> AgentSimulationTest::randomFaultsScenario;
+                case ABORTED_RESTART -> AgentSimulationTest::abortedRestartScenario;
+                case FROZEN_AGENT -> AgentSimulationTest::frozenAgentScenario;
                 case RARE_FAULTS -> AgentSimulationTest::rareFaultsScenario;
                 case HARMFUL_START -> AgentSimulationTest::harmfulStartScenario;
                 case LOCK -> RestartLockSimulationTest::scenario;
+                case FROZEN_HOLDER -> RestartLockSimulationTest::frozenHolderScenario;
                 case JOIN_PATH -> JoinPathSimulationTest::scenario;
+                case INTERRUPTED_BOOTSTRAP -> JoinPathSimulationTest::interruptedBootstrapScenario;
+                case INSTALLATION -> JoinPathSimulationTest::installationScenario;
+                case TWO_WIPED -> JoinPathSimulationTest::twoWipedScenario;
+                case LIVE_REPLACEMENT -> JoinPathSimulationTest::liveReplacementScenario;
                 case REVIVED_MEMBER -> JoinPathSimulationTest::revivedMemberScenario;
-                case REBUILD -> RebuildSimulationTest::scenario;
+                case REJECTED_AGENT -> RebuildSimulationTest::rejectedAgentScenario;
+                case LAGGING_MEMBER -> RebuildSimulationTest::laggingMemberScenario;
+                case UNNOTICED_LAG -> RebuildSimulationTest::unnoticedLagScenario;
+                case SILENT_SURVIVOR -> RebuildSimulationTest::silentSurvivorScenario;
+                case POWER_FAILURE -> RebuildSimulationTest::powerFailureScenario;
+                case RETURNING_QUORUM -> RebuildSimulationTest::returningQuorumScenario;
                 case EMPTY_DIRECTORY -> UnusualMemberSimulationTest::emptyDirectoryScenario;
                 case LARGE_DATABASE -> UnusualMemberSimulationTest::largeDatabaseScenario;
                 case LEARNER -> UnusualMemberSimulationTest::learnerScenario;
@@ -114,11 +146,14 @@ class SafetyRulesTest {
         }
     }
 
+    /** The first schedule that fails without a rule. The search starts at seed 0. */
+    private record Violation(long seed, String reason) {}
+
     private static final List<Rule> RULES = List.of(
             // The rules that a refactoring is most likely to break.
             new Rule(
                     "an aborted restart is undone before the lock is released",
-                    Simulation.AGENTS,
+                    Simulation.ABORTED_RESTART,
                     new Mutation(
                             "operation/RestartOperation",
                             "return run.undo(e);",
@@ -129,7 +164,7 @@ class SafetyRulesTest {
                     new Mutation("operation/MemberLifecycle", "start.startIfNotRunning();", "")),
             new Rule(
                     "a failed checkpoint before the stop aborts the operation",
-                    Simulation.AGENTS,
+                    Simulation.ABORTED_RESTART,
                     new Mutation(
                             "operation/OperationRun",
                             "catch (OperationStoreException | CoordinationException e) { throw OperationAbortedException.failed(e); }",
@@ -185,7 +220,7 @@ class SafetyRulesTest {
                             "coordination/RestartLock", "key.createRevision() < lockKey.createRevision()", "false")),
             new Rule(
                     "lease validity is counted from when the keep-alive was sent",
-                    Simulation.LOCK,
+                    Simulation.FROZEN_HOLDER,
                     new Mutation(
                             "coordination/RestartLock",
                             "sentNanos + validityNanos(grantedTtl)",
@@ -194,7 +229,7 @@ class SafetyRulesTest {
             // The disruption record.
             new Rule(
                     "no member is stopped while another operation has the record",
-                    Simulation.AGENTS,
+                    Simulation.FROZEN_AGENT,
                     new Mutation("coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
                     new Mutation(
                             "operation/GateCheck",
@@ -220,20 +255,20 @@ class SafetyRulesTest {
                             "if (stopDeadline != null) {")),
             new Rule(
                     "a gate that fails the recheck prevents the stop",
-                    Simulation.AGENTS,
+                    Simulation.ABORTED_RESTART,
                     new Mutation(
                             "operation/SafeStop",
                             "if (!failedGates.isEmpty()) { throw OperationAbortedException.refused(failedGates); }",
                             "")),
             new Rule(
                     "an expired recheck is repeated",
-                    Simulation.AGENTS,
+                    Simulation.ABORTED_RESTART,
                     new Mutation("operation/SafeStop", "isExpired(checkDeadline) || isExpired(stopDeadline)", "false")),
 
             // The order of the steps in a recovery or a join.
             new Rule(
                     "the start is blocked before the members change",
-                    Simulation.JOIN_PATH,
+                    Simulation.INSTALLATION,
                     new Mutation(
                             "operation/replace/MemberReplacement",
                             "stopAndBlockStart(data, blockReason()); removeDeadMember();",
@@ -244,7 +279,7 @@ class SafetyRulesTest {
                             "false")),
             new Rule(
                     "a snapshot is saved before the dead member is removed",
-                    Simulation.JOIN_PATH,
+                    Simulation.INSTALLATION,
                     new Mutation(
                             "operation/replace/RecoverOperation",
                             "blockStartIfEmpty(); takeSnapshot();",
@@ -263,7 +298,7 @@ class SafetyRulesTest {
                             "advanceDurably(")),
             new Rule(
                     "a live member is removed after its replacement is promoted",
-                    Simulation.JOIN_PATH,
+                    Simulation.LIVE_REPLACEMENT,
                     new Mutation(
                             "operation/replace/JoinOperation",
                             "new ReplacementPlan(plan.deadMember()",
@@ -274,21 +309,42 @@ class SafetyRulesTest {
                     new Mutation("operation/replace/MemberReplacement", "extension.addsLearner(context);", "false;")),
             new Rule(
                     "an interrupted learner is removed before its data is deleted",
-                    Simulation.JOIN_PATH,
+                    Simulation.INTERRUPTED_BOOTSTRAP,
                     new Mutation(
                             "operation/replace/MemberReplacement",
                             "removeInterruptedLearner(data);",
                             "data.deleteStaging();")),
             new Rule(
                     "the old data is moved aside after the new data is complete",
-                    Simulation.JOIN_PATH,
+                    Simulation.INSTALLATION,
                     new Mutation(
                             "operation/replace/MemberReplacement",
                             "extension.beforeBootstrap();",
                             "extension.beforeBootstrap(); data.moveAside(run.checkpoint().oldDataSuffix());")),
             new Rule(
+                    "the installation is checkpointed after the new data is complete",
+                    Simulation.INTERRUPTED_BOOTSTRAP,
+                    new Mutation(
+                            "operation/replace/MemberReplacement",
+                            "advanceDurably(Phase.BOOTSTRAP,",
+                            "advanceDurably(Phase.MOVE_ASIDE,")),
+            new Rule(
+                    "the start barrier is removed after the new data is in place",
+                    Simulation.INSTALLATION,
+                    new Mutation(
+                            "storage/DataDirectory",
+                            "moveAside(suffix); new AtomicFile(",
+                            "moveAside(suffix); unblockStart(); new AtomicFile(")),
+            new Rule(
+                    "a rename is synced before the next step",
+                    Simulation.INSTALLATION,
+                    new Mutation(
+                            "storage/DataDirectory",
+                            "AtomicFile.syncParent(target); AtomicFile.syncParent(source);",
+                            "")),
+            new Rule(
                     "the old data is not deleted",
-                    Simulation.JOIN_PATH,
+                    Simulation.INSTALLATION,
                     new Mutation(
                             "storage/DataDirectory",
                             "rename(member(), unusedPath(directory.resolve(MEMBER + \".\" + suffix)));",
@@ -298,12 +354,19 @@ class SafetyRulesTest {
                     Simulation.JOIN_PATH,
                     new Mutation("operation/replace/MemberReplacement", "awaitCaughtUp(memberStart);", "")),
             new Rule(
+                    "a resumed recovery checks that the member is still dead",
+                    Simulation.REVIVED_MEMBER,
+                    new Mutation(
+                            "operation/replace/RecoverOperation",
+                            "phase == Phase.REMOVE ? recheckRemoval() : Optional.empty()",
+                            "Optional.empty()")),
+            new Rule(
                     "a resumed join checks that the member is still dead",
                     Simulation.REVIVED_MEMBER,
                     new Mutation("operation/replace/JoinOperation", "if (runningMember.isPresent())", "if (false)")),
             new Rule(
                     "a recovery needs only a quorum of healthy voters",
-                    Simulation.JOIN_PATH,
+                    Simulation.TWO_WIPED,
                     new Mutation(
                             "gates/RecoverGates",
                             "if (others.hasQuorum())",
@@ -312,24 +375,46 @@ class SafetyRulesTest {
             // The rebuild.
             new Rule(
                     "running voters prevent a rebuild even if they reject the agent",
-                    Simulation.REBUILD,
+                    Simulation.REJECTED_AGENT,
                     new Mutation("gates/RebuildGates", "runningVoters >= context.quorum()", "false")),
             new Rule(
                     "a rebuild from data behind the high-water mark is refused",
-                    Simulation.REBUILD,
+                    Simulation.LAGGING_MEMBER,
                     new Mutation("gates/RebuildGates", "if (lag.entries() > 0)", "if (false)")),
             new Rule(
+                    "a rebuild is refused while a survivor does not report its data",
+                    Simulation.SILENT_SURVIVOR,
+                    new Mutation("gates/RebuildGates", "peer.isAliveButUnresponsive() ||", "")),
+            new Rule(
                     "a rebuild is refused while writes are only in the WAL",
-                    Simulation.REBUILD,
+                    Simulation.POWER_FAILURE,
                     new Mutation("gates/RebuildGates", "backlog.committed() == 0", "true")),
             new Rule(
+                    "a resumed rebuild checks its gates again",
+                    Simulation.RETURNING_QUORUM,
+                    new Mutation(
+                            "operation/replace/RebuildOperation",
+                            "requireGates(manifest.parameters(), Optional.of(manifest.preStopState()));",
+                            "")),
+            new Rule(
+                    "a rebuild is abandoned if etcd has run since the restore",
+                    Simulation.RETURNING_QUORUM,
+                    new Mutation(
+                            "operation/replace/RebuildOperation",
+                            "!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())",
+                            "false")),
+            new Rule(
+                    "an undone rebuild does not start a member that was down",
+                    Simulation.RETURNING_QUORUM,
+                    new Mutation("operation/replace/ReplacementProcedure", "&& !run.wasKeptDown()", "")),
+            new Rule(
                     "a rebuild bumps the revision",
-                    Simulation.REBUILD,
+                    Simulation.UNNOTICED_LAG,
                     new Mutation(
                             "operation/replace/RestoredData", "\"--bump-revision=\" + bump", "\"--bump-revision=0\"")),
             new Rule(
                     "a second cluster makes the verdict unhealthy",
-                    Simulation.REBUILD,
+                    Simulation.UNNOTICED_LAG,
                     new Mutation("cluster/OtherClusters", "view.withOtherClusters(search(view, urls))", "view")),
 
             // Members in unusual states.
@@ -370,42 +455,69 @@ class SafetyRulesTest {
     @EnabledIfSystemProperty(named = "simulation.rules", matches = ".+")
     @Timeout(value = 30, unit = TimeUnit.MINUTES)
     void simulation_ruleRemoved_detectsViolation(@TempDir Path directory) {
-        String name = System.getProperty("simulation.rules", "all");
+        String filter = System.getProperty("simulation.rules", "all");
         List<Rule> selected = RULES.stream()
-                .filter(rule -> name.equals("all") || rule.name().contains(name))
+                .filter(rule -> filter.equals("all")
+                        || Pattern.compile(filter).matcher(rule.name()).find())
                 .toList();
+        assertFalse(selected.isEmpty(), "no rule matches " + filter);
 
-        Map<String, Optional<String>> violations = selected.parallelStream()
-                .collect(Collectors.toMap(Rule::name, rule -> simulateWithout(rule, directory)));
-        violations.forEach((rule, violation) -> System.out.println(rule + ": " + violation.orElse("NOT DETECTED")));
-        List<String> undetected = selected.stream()
-                .map(Rule::name)
-                .filter(rule -> violations.getOrDefault(rule, Optional.empty()).isEmpty())
-                .toList();
-        assertEquals(List.of(), undetected, "the simulation did not detect the removal of these rules");
+        System.out.print(ROW_FORMAT.formatted("RULE", "SCHEDULES", "VIOLATION"));
+        Scheduler.runQuietly(() -> assertEquals(
+                List.of(),
+                selected.parallelStream()
+                        .filter(rule -> !isDetected(rule, directory))
+                        .map(Rule::name)
+                        .toList(),
+                "the simulation did not detect the removal of these rules"));
+    }
+
+    /** Searches for a schedule that fails without the rule and passes with it, and prints a row of the table. */
+    private static boolean isDetected(Rule rule, Path directory) {
+        Optional<Violation> violation = assertDoesNotThrow(
+                () -> simulateWithout(rule, directory.resolve(String.valueOf(RULES.indexOf(rule)))), rule.name());
+        if (violation.isEmpty()) {
+            System.out.print(ROW_FORMAT.formatted(rule.name(), MAX_SCHEDULES, "NOT DETECTED"));
+            return false;
+        }
+        long seed = violation.get().seed();
+        assertDoesNotThrow(
+                () -> Scheduler.run(seed, rule.simulation().scenario()),
+                "the schedule also fails with this rule in place: " + rule.name());
+        System.out.print(
+                ROW_FORMAT.formatted(rule.name(), seed + 1, violation.get().reason()));
+        return true;
     }
 
     /** Runs the simulation in a new JVM with the rule removed, and returns the first violation. */
-    private static Optional<String> simulateWithout(Rule rule, Path directory) {
+    private static Optional<Violation> simulateWithout(Rule rule, Path directory)
+            throws IOException, InterruptedException {
+        Path classes = compile(rule, directory);
+        Path output = directory.resolve("output");
+        Process process = new ProcessBuilder(
+                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        "-XX:+UseSerialGC",
+                        "-XX:TieredStopAtLevel=1",
+                        // The JVM prints its warnings to standard output by default.
+                        "-Xlog:disable",
+                        "-Dsimulation.runs=" + MAX_SCHEDULES,
+                        "-cp",
+                        classes + File.pathSeparator + System.getProperty("java.class.path"),
+                        SafetyRulesTest.class.getName(),
+                        rule.simulation().name())
+                .redirectOutput(output.toFile())
+                .redirectError(ProcessBuilder.Redirect.INHERIT)
+                .start();
         try {
-            Path classes = compile(rule, directory.resolve(String.valueOf(RULES.indexOf(rule))));
-            Process process = new ProcessBuilder(
-                            Path.of(System.getProperty("java.home"), "bin", "java")
-                                    .toString(),
-                            "-XX:+UseSerialGC",
-                            "-XX:TieredStopAtLevel=1",
-                            "-cp",
-                            classes + File.pathSeparator + System.getProperty("java.class.path"),
-                            SafetyRulesTest.class.getName(),
-                            rule.simulation().name())
-                    .redirectError(ProcessBuilder.Redirect.INHERIT)
-                    .start();
-            String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-            assertEquals(0, process.onExit().join().exitValue(), rule.name());
-            return output.isBlank() ? Optional.empty() : Optional.of(output.strip());
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
+            assertTrue(process.waitFor(SEARCH_TIMEOUT.toSeconds(), TimeUnit.SECONDS), "the search timed out");
+            assertEquals(0, process.exitValue());
+        } finally {
+            process.destroyForcibly();
         }
+        List<String> lines = Files.readAllLines(output);
+        return lines.isEmpty()
+                ? Optional.empty()
+                : Optional.of(new Violation(Long.parseLong(lines.get(0)), lines.get(1)));
     }
 
     /** Compiles the mutated classes and returns their output directory. */
@@ -432,15 +544,15 @@ class SafetyRulesTest {
         return classes;
     }
 
-    /** Entry point of the mutated JVM. Prints the first violation, or nothing if there is none. */
+    /** Entry point of the mutated JVM. Prints the seed and the reason of the first violation, if there is one. */
     public static void main(String[] arguments) {
         Scheduler.runQuietly(() -> {
             for (int seed = 0; seed < MAX_SCHEDULES; seed++) {
                 try {
                     Scheduler.run(seed, Simulation.valueOf(arguments[0]).scenario());
                 } catch (Scheduler.SimulationFailure e) {
-                    String reason = e.getMessage().lines().findFirst().orElse("");
-                    System.out.println("detected after " + (seed + 1) + " schedules: " + reason);
+                    System.out.println(seed);
+                    System.out.println(e.getMessage().lines().findFirst().orElse(""));
                     return;
                 }
             }
