@@ -304,4 +304,9 @@ final class RolloutTest {
                 List.of(start, abort, NextStep.diagnose().on("m2")),
                 Objects.requireNonNull(view.notice()).next());
     }
+
+    @Test
+    void claimedRequester_marksStoredNameAsClaim() {
+        assertEquals("rollout r1 (claimed requester: uid 0)", initial.claimedRequester());
+    }
 }
