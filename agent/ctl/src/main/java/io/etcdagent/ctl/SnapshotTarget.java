@@ -36,6 +36,9 @@ final class SnapshotTarget {
     private static final int BUFFER_SIZE = 64 * 1024;
     private static final int MIN_PAGE_SIZE = 512;
 
+    private static final int WRITABLE_BY_GROUP_OR_OTHERS = 0022;
+    private static final int STICKY_BIT = 01000;
+
     private final Path file;
     private final Path directory;
     private final boolean force;
@@ -73,8 +76,8 @@ final class SnapshotTarget {
         }
         Optional<Path> unsafePath = etcdUser.isEmpty() ? Optional.empty() : findRedirectable(directory, etcdUser.get());
         if (unsafePath.isPresent()) {
-            throw usage("User " + etcdUser.get().getName() + " owns " + unsafePath.get() + " and could redirect "
-                    + directory + " to any directory. Choose another one, such as /var/backups.");
+            throw usage("User " + etcdUser.get().getName() + " may be able to modify " + unsafePath.get()
+                    + " and redirect " + directory + " to any directory. Choose another one, such as /var/backups.");
         }
         if (Files.isSymbolicLink(file)) {
             // The rename would replace the link and leave its target unchanged.
@@ -92,10 +95,10 @@ final class SnapshotTarget {
     private static Optional<Path> findRedirectable(Path path, UserPrincipal user) throws IOException {
         Path parent = Path.of("/");
         for (Path name : path) {
-            if (Files.getOwner(parent).equals(user)) {
+            Path entry = parent.resolve(name);
+            if (isReplaceable(entry, parent, user)) {
                 return Optional.of(parent);
             }
-            Path entry = parent.resolve(name);
             if (Files.isSymbolicLink(entry)) {
                 Optional<Path> unsafePath =
                         Files.getOwner(entry, LinkOption.NOFOLLOW_LINKS).equals(user)
@@ -108,6 +111,17 @@ final class SnapshotTarget {
             parent = entry.toRealPath();
         }
         return Optional.empty();
+    }
+
+    /** Returns whether the user may be able to rename an entry. The user is assumed to be in every group. */
+    private static boolean isReplaceable(Path entry, Path parent, UserPrincipal user) throws IOException {
+        if (Files.getOwner(parent).equals(user)) {
+            return true;
+        }
+        int mode = (Integer) Files.getAttribute(parent, "unix:mode");
+        return (mode & WRITABLE_BY_GROUP_OR_OTHERS) != 0
+                && ((mode & STICKY_BIT) == 0
+                        || Files.getOwner(entry, LinkOption.NOFOLLOW_LINKS).equals(user));
     }
 
     /**
