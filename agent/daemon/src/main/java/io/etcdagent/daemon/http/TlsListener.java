@@ -229,13 +229,19 @@ public final class TlsListener implements AutoCloseable {
         SslHandler sslHandler =
                 new SslHandler(currentTls.context().newEngine(channel.alloc()), handshakeExecutorFor(channel));
         sslHandler.setHandshakeTimeout(limits.handshakeTimeout().toNanos(), TimeUnit.NANOSECONDS);
-        channel.pipeline().addLast(sslHandler).addLast(new HandshakeHandler(currentTls));
-        handshakes.add(channel).ifPresent(evicted -> {
-            logRejection(evicted, address(evicted), "too many unfinished handshakes");
-            // Bypass the SslHandler, whose graceful close would wait for a running handshake task.
-            HttpServer.close(evicted.pipeline().firstContext(), "too many unfinished handshakes");
-        });
+        channel.pipeline()
+                .addLast(new HandshakeInputLimit(
+                        sslHandler.handshakeFuture(), () -> abortHandshake(channel, "too much data in the handshake")))
+                .addLast(sslHandler)
+                .addLast(new HandshakeHandler(currentTls));
+        handshakes.add(channel).ifPresent(evicted -> abortHandshake(evicted, "too many unfinished handshakes"));
         sslHandler.handshakeFuture().addListener(future -> handshakes.remove(channel));
+    }
+
+    private void abortHandshake(Channel channel, String reason) {
+        logRejection(channel, address(channel), reason);
+        // Bypass the SslHandler, whose graceful close would wait for a running handshake task.
+        HttpServer.close(channel.pipeline().firstContext(), reason);
     }
 
     /** Skips the tasks of closed connections, so that the handshake limit also limits the work ahead of a new client. */

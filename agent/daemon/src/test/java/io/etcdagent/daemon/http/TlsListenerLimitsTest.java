@@ -10,6 +10,7 @@ import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.data.DataReader.WatchQuery;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.testkit.Await;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;
@@ -101,6 +102,36 @@ class TlsListenerLimitsTest {
     private static void assertBusy(String expectedMessage, String response) {
         assertTrue(response.startsWith("HTTP/1.1 503 "), response);
         assertTrue(response.contains(expectedMessage), response);
+    }
+
+    /** Sends an incomplete ClientHello in records of one byte, which exceeds no limit of the TLS implementation. */
+    @Test
+    void handshake_tooMuchInput_isDisconnected() throws Exception {
+        openWithLowLimits();
+        ByteArrayOutputStream records = new ByteArrayOutputStream();
+        records.writeBytes(new byte[] {22, 3, 3, 0, 4, 1, 0, 0x7f, 0});
+        while (records.size() <= HandshakeInputLimit.MAX_BYTES) {
+            records.writeBytes(new byte[] {22, 3, 3, 0, 1, 0});
+        }
+        Socket socket = server().connectPlain();
+        sockets.add(socket);
+
+        socket.getOutputStream().write(records.toByteArray());
+
+        assertEquals(-1, socket.getInputStream().read());
+    }
+
+    @Test
+    void handshakeInputLimit_endsWithHandshake() throws Exception {
+        openWithLowLimits();
+        String body = "x".repeat(HttpServer.MAX_BODY_BYTES);
+        String request = "GET /livez HTTP/1.1\r\nHost: agent\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
+
+        String received = connect(client("operator"))
+                .send(request.repeat(3) + TlsClient.get("/nowhere"))
+                .readUntil("HTTP/1.1 404 ");
+
+        assertTrue(received.startsWith("HTTP/1.1 200 "), received);
     }
 
     /** Covers the per-client limit. {@link MisbehavingClientsTest} covers the total limit. */
