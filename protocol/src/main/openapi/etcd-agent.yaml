@@ -39,8 +39,9 @@ info:
     and `logTail`) and in the `output` of an operation event. With `observe`, these fields contain a note that the text
     was withheld. A rollout contains neither, because etcd's clients can read it.
 
-    HEAD is supported wherever GET is. The request line and the headers are limited to 8 KiB each, and the body to 64
-    KiB. Over TLS, each certificate is limited to 32 connections and 8 concurrent streams, and all remote clients share
+    HEAD is supported wherever GET is. The request line and the headers are limited to 8 KiB each, the headers to 64
+    fields, and the body to 64 KiB.
+    Over TLS, each certificate is limited to 32 connections and 8 concurrent streams, and all remote clients share
     a limit of one watch and two concurrent data reads. At the connection limit, the longest-idle connection is closed.
     A connection is also closed if no complete request arrives for a minute, if the client reads nothing for a minute,
     or if the client certificate expires or is no longer trusted.

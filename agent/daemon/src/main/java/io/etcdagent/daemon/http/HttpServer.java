@@ -4,6 +4,7 @@ import io.netty.channel.Channel;
 import io.netty.channel.ChannelOutboundInvoker;
 import io.netty.channel.group.ChannelGroup;
 import io.netty.channel.group.DefaultChannelGroup;
+import io.netty.handler.codec.http.DefaultHttpHeadersFactory;
 import io.netty.handler.codec.http.HttpDecoderConfig;
 import io.netty.handler.codec.http.HttpServerCodec;
 import io.netty.handler.flow.FlowControlHandler;
@@ -166,10 +167,13 @@ public final class HttpServer implements AutoCloseable {
         channel.closeFuture().addListener(future -> connections.remove(connection));
         HttpDecoderConfig config = new HttpDecoderConfig()
                 .setMaxInitialLineLength(MAX_REQUEST_LINE_BYTES)
-                .setMaxHeaderSize(MAX_HEADER_BYTES);
+                .setMaxHeaderSize(MAX_HEADER_BYTES)
+                .setHeadersFactory(new BoundedHeadersFactory(DefaultHttpHeadersFactory.headersFactory()))
+                .setTrailersFactory(new BoundedHeadersFactory(DefaultHttpHeadersFactory.trailersFactory()));
         Timeouts timeouts = limits.timeouts();
         channel.pipeline()
                 .addLast(new WriteTimeoutHandler(timeouts.write().toNanos(), TimeUnit.NANOSECONDS))
+                .addLast(new RequestHandler.ReadSuspender())
                 .addLast(new HttpServerCodec(config, MAX_PIPELINE_DEPTH))
                 .addLast(new RequestHandler.BodyAggregator())
                 // Placed after the aggregator, so that only complete requests reset the idle timer. This defeats

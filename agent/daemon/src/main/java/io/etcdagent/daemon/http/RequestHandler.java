@@ -8,6 +8,7 @@ import io.netty.channel.ChannelException;
 import io.netty.channel.ChannelFutureListener;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
+import io.netty.channel.ChannelOutboundHandlerAdapter;
 import io.netty.channel.ChannelPipeline;
 import io.netty.handler.codec.CodecException;
 import io.netty.handler.codec.http.DefaultFullHttpResponse;
@@ -69,6 +70,20 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         this.router = server.service().router();
         this.channel = channel;
         this.caller = caller;
+    }
+
+    /**
+     * Keeps reading suspended while auto-read is off. Netty's decoders would otherwise read on as long as a pipelined
+     * request is incomplete.
+     */
+    static final class ReadSuspender extends ChannelOutboundHandlerAdapter {
+
+        @Override
+        public void read(ChannelHandlerContext ctx) {
+            if (ctx.channel().config().isAutoRead()) {
+                ctx.read();
+            }
+        }
     }
 
     /**

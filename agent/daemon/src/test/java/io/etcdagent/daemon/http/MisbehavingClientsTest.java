@@ -9,6 +9,8 @@ import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelOutboundHandlerAdapter;
 import io.netty.channel.embedded.EmbeddedChannel;
 import io.netty.handler.codec.http.FullHttpRequest;
 import io.netty.handler.codec.http.HttpDecoderConfig;
@@ -17,6 +19,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.regex.Pattern;
@@ -71,6 +74,9 @@ class MisbehavingClientsTest {
                 "GET /" + "a".repeat(9000),
                 REQUEST_WITH_HOST + "X: " + "a".repeat(9000),
                 REQUEST_WITH_HOST + "X: y\r\n".repeat(3000),
+                REQUEST_WITH_HOST + "X: y\r\n".repeat(BoundedHeadersFactory.MAX_FIELDS) + "\r\n",
+                REQUEST_WITH_HOST + "Transfer-Encoding: chunked\r\n\r\n0\r\n"
+                        + "X: y\r\n".repeat(BoundedHeadersFactory.MAX_FIELDS + 1) + "\r\n",
                 "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
     }
 
@@ -154,6 +160,39 @@ class MisbehavingClientsTest {
         long maxBytes = 8L * 1024 * 1024;
         long sent = client.sendUntilBlocked("x".repeat(8 * 1024), maxBytes);
         assertTrue(sent < maxBytes, sent + " bytes were read");
+    }
+
+    /** Netty's decoders ask for more input while a message is incomplete, even if reading is suspended. */
+    @Test
+    void requestInFlight_incompletePipelinedRequest_suspendsReading() {
+        Executor stalled = task -> {};
+        Router router = new Router(List.of(), "", new AuditLog(System::nanoTime));
+        AtomicLong reads = new AtomicLong();
+        EmbeddedChannel channel = new EmbeddedChannel(new ChannelOutboundHandlerAdapter() {
+            @Override
+            public void read(ChannelHandlerContext ctx) {
+                reads.incrementAndGet();
+            }
+        });
+        new HttpServer(
+                        new HttpServer.Service(router, stalled, stalled, stalled),
+                        HttpServer.Limits.local(),
+                        channel.eventLoop())
+                .serve(channel, new Caller("observer", Role.OBSERVE));
+        long readsBefore = reads.get();
+
+        channel.writeInbound(Unpooled.copiedBuffer(
+                RawClient.get("/livez") + REQUEST_WITH_HOST + "Content-Length: 2\r\n\r\nx", US_ASCII));
+
+        assertEquals(readsBefore, reads.get());
+        channel.finishAndReleaseAll();
+    }
+
+    @Test
+    void headerFieldLimit_appliesToEachRequest() throws Exception {
+        String request = REQUEST_WITH_HOST + "X: y\r\n".repeat(BoundedHeadersFactory.MAX_FIELDS - 1) + "\r\n";
+        String received = server.connect().send(request + request + "junk\r\n").readToEnd();
+        assertEquals(3, countResponses(received), received);
     }
 
     @Test
