@@ -140,7 +140,7 @@ final class RecoverIT {
     }
 
     /**
-     * The agent is killed at the start of the remove phase, and again when the new data is staged. The start barrier
+     * The agent is killed at the start of the remove phase, and again when the new data is staged. The start inhibitor
      * must exist by then, or an etcd without data would bootstrap a new cluster.
      */
     @Test

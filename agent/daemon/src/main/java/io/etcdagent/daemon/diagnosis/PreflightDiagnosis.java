@@ -26,7 +26,7 @@ public final class PreflightDiagnosis {
         boolean exitQuoted = !report.healthy() && findings.stream().anyMatch(finding -> finding.evidence() != null);
         if (!report.healthy()
                 && preflight.findings().stream().anyMatch(finding -> finding.kind() == Kind.START_BLOCKED)) {
-            // etcd's exit and its missing data are only consequences of the start barrier.
+            // etcd's exit and its missing data are only consequences of the start inhibitor.
             findings.clear();
         }
         for (PreflightFinding finding : preflight.findings()) {
@@ -75,7 +75,7 @@ public final class PreflightDiagnosis {
                     null,
                     List.of(),
                     finding.nextSteps(),
-                    "Do not remove the start barrier: without data, etcd could bootstrap a new cluster.",
+                    "Do not remove that directory: without data, etcd could bootstrap a new cluster.",
                     RecoveryAdvice.RECOMMENDED);
         }
         boolean dataFinding = DATA_FINDINGS.contains(finding.kind());

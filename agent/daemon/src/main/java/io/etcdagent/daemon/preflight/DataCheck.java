@@ -115,12 +115,11 @@ final class DataCheck {
             DataDirectory data, String reason, NextStart nextStart, ClusterView cluster) {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
-                "etcd is blocked from starting. " + reason + " The start barrier is the directory " + data.barrierPath()
-                        + ".",
-                barrierRemedy(data, nextStart.unit(), cluster));
+                "etcd is blocked from starting by the directory " + data.inhibitorPath() + ". " + reason,
+                startBlockedRemedy(data, nextStart.unit(), cluster));
     }
 
-    private static List<NextStep> barrierRemedy(DataDirectory data, String unit, ClusterView cluster) {
+    private static List<NextStep> startBlockedRemedy(DataDirectory data, String unit, ClusterView cluster) {
         NextStep join = MemberAdvice.joinStep(cluster.servingVoters());
         if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER)) {
             return List.of(

@@ -32,8 +32,8 @@ import org.slf4j.LoggerFactory;
  * new data is moved into place. Only renames are used, and only within the data directory and the WAL directory, so
  * either may be a mount point. Old data is never deleted.
  *
- * <p>Invariant: whenever this class has left the data missing or incomplete, a <em>start barrier</em> makes etcd exit
- * instead of bootstrapping a new cluster. The barrier is a directory named {@code .touch}. Before etcd reads or creates
+ * <p>Invariant: whenever this class has left the data missing or incomplete, a <em>start inhibitor</em> makes etcd exit
+ * instead of bootstrapping a new cluster. The inhibitor is a directory named {@code .touch}. Before etcd reads or creates
  * any data, it tests its write access by creating a file with that name (IsDirWriteable in client/pkg/fileutil), and
  * exits if that fails. This works for every user and unit, survives a reboot, and needs no change to etcd's settings.
  */
@@ -43,11 +43,11 @@ public final class DataDirectory {
 
     private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
 
-    /** The owner of the start barrier on a host whose member has left the cluster. */
+    /** The owner of the start inhibitor on a host whose member has left the cluster. */
     public static final String LEAVE_OWNER = "leave";
 
     private static final String MEMBER = "member";
-    private static final String BARRIER = ".touch";
+    private static final String INHIBITOR = ".touch";
     private static final String STAGING = "staged-by-etcd-agent";
 
     /** Created in the staging directory once the old data has been moved aside. */
@@ -176,11 +176,11 @@ public final class DataDirectory {
                 .anyMatch(mountPoint -> mountPoint.equals(directory.toString()));
     }
 
-    // ---- start barrier ----
+    // ---- start inhibitor ----
 
-    /** Returns the location of the start barrier. Deleting it allows etcd to start. */
-    public Path barrierPath() {
-        return directory.resolve(BARRIER);
+    /** Returns the location of the start inhibitor. Deleting it allows etcd to start. */
+    public Path inhibitorPath() {
+        return directory.resolve(INHIBITOR);
     }
 
     /**
@@ -190,56 +190,56 @@ public final class DataDirectory {
      * @param reason a sentence for the operator
      */
     public void blockStart(String owner, String reason) throws IOException {
-        Path barrier = barrierPath();
+        Path inhibitor = inhibitorPath();
         if (isStartBlockedBy(owner)) {
             try {
-                new AtomicFile(barrier.resolve(owner)).write(reason + "\n");
+                new AtomicFile(inhibitor.resolve(owner)).write(reason + "\n");
             } catch (IOException e) {
-                // The barrier is in effect, and a full disk must not prevent the caller's cleanup.
-                log.warn("Cannot update the reason in {}: {}", barrier, e.toString());
+                // The inhibitor is in effect, and a full disk must not prevent the caller's cleanup.
+                log.warn("Cannot update the reason in {}: {}", inhibitor, e.toString());
             }
             return;
         }
-        if (Files.isDirectory(barrier)) {
-            new AtomicFile(barrier.resolve(owner)).write(reason + "\n");
-            for (String name : MemberFiles.listNames(barrier, ANY_NAME)) {
+        if (Files.isDirectory(inhibitor)) {
+            new AtomicFile(inhibitor.resolve(owner)).write(reason + "\n");
+            for (String name : MemberFiles.listNames(inhibitor, ANY_NAME)) {
                 if (!name.equals(owner)) {
-                    Files.delete(barrier.resolve(name));
+                    Files.delete(inhibitor.resolve(name));
                 }
             }
             return;
         }
-        // The barrier must appear together with its owner.
-        Path temporary = directory.resolve(BARRIER + ".new");
+        // The inhibitor must appear together with its owner.
+        Path temporary = directory.resolve(INHIBITOR + ".new");
         deleteRecursively(temporary);
         createDirectory(temporary);
         new AtomicFile(temporary.resolve(owner)).write(reason + "\n");
         // etcd leaves its test file behind if it is killed at the wrong moment.
-        Files.deleteIfExists(barrier);
-        rename(temporary, barrier);
+        Files.deleteIfExists(inhibitor);
+        rename(temporary, inhibitor);
     }
 
-    /** Removes the start barrier, if there is one. */
+    /** Removes the start inhibitor, if there is one. */
     public void unblockStart() throws IOException {
-        if (Files.isDirectory(barrierPath())) {
-            Path temporary = directory.resolve(BARRIER + ".new");
+        if (Files.isDirectory(inhibitorPath())) {
+            Path temporary = directory.resolve(INHIBITOR + ".new");
             deleteRecursively(temporary);
-            rename(barrierPath(), temporary);
+            rename(inhibitorPath(), temporary);
             deleteRecursively(temporary);
         }
     }
 
     public boolean isStartBlockedBy(String owner) {
-        return exists(barrierPath().resolve(owner));
+        return exists(inhibitorPath().resolve(owner));
     }
 
-    /** Returns why etcd is prevented from starting, or empty if there is no start barrier. */
+    /** Returns why etcd is prevented from starting, or empty if there is no start inhibitor. */
     public Optional<String> startBlockReason() throws IOException {
-        if (!Files.isDirectory(barrierPath())) {
+        if (!Files.isDirectory(inhibitorPath())) {
             return Optional.empty();
         }
-        for (String name : MemberFiles.listNames(barrierPath(), ANY_NAME)) {
-            Path file = barrierPath().resolve(name);
+        for (String name : MemberFiles.listNames(inhibitorPath(), ANY_NAME)) {
+            Path file = inhibitorPath().resolve(name);
             // This may run as root, and etcd's user controls the directory.
             if (Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS)) {
                 try (InputStream in = Files.newInputStream(file, LinkOption.NOFOLLOW_LINKS)) {
@@ -259,8 +259,8 @@ public final class DataDirectory {
      * SUFFIX. If that name is taken, a number is appended.
      */
     public void moveAside(String suffix) throws IOException {
-        if (!Files.isDirectory(barrierPath())) {
-            throw new IOException("cannot move the data aside without a start barrier at " + barrierPath());
+        if (!Files.isDirectory(inhibitorPath())) {
+            throw new IOException("cannot move the data aside, because etcd is not blocked from starting by " + inhibitorPath());
         }
         if (exists(member())) {
             rename(member(), unusedPath(directory.resolve(MEMBER + "." + suffix)));
@@ -348,7 +348,7 @@ public final class DataDirectory {
     }
 
     /**
-     * Replaces the member's data with the staged data and removes the start barrier, or completes that after a crash.
+     * Replaces the member's data with the staged data and removes the start inhibitor, or completes that after a crash.
      * The caller must have stopped etcd and blocked its start.
      *
      * @param suffix the suffix for the old data, see {@link #moveAside}

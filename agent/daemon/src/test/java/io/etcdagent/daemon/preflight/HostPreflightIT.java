@@ -427,7 +427,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void check_startBarrier_isReportedInsteadOfMissingData() throws IOException {
+    void check_startInhibitor_isReportedInsteadOfMissingData() throws IOException {
         Path data = directory.resolve("data");
         variables.put("ETCD_DATA_DIR", data.toString());
         new DataDirectory(data, Optional.empty()).blockStart("test", "A test is running.");

@@ -8,7 +8,7 @@ interface DataStore {
     /** Whether etcd can use the directory. */
     enum Condition {
         USABLE,
-        /** The start barrier is in place. A running etcd is not affected. */
+        /** The start inhibitor is in place. A running etcd is not affected. */
         BLOCKED,
         /** The disk is full. etcd cannot start, and a running etcd exits after a few more log entries. */
         FULL,

@@ -98,7 +98,7 @@ class RebuildSimulationTest {
 
             EtcdData data = host.data().orElseThrow(() -> new AssertionError("the host was left without data"));
             if (hasOldData()) {
-                assertFalse(host.unit().isStartBlocked(), "an undone rebuild left its start barrier");
+                assertFalse(host.unit().isStartBlocked(), "an undone rebuild left its start inhibitor");
                 if (!disturbed) {
                     assertEquals(wasRunning, node.phase() != EtcdNode.Phase.DOWN, "etcd runs after a refusal");
                 }

@@ -33,7 +33,7 @@ final class SimulatedDataDirectory implements DataStore {
         openFiles = null;
     }
 
-    /** Returns whether the agent's start barrier is in place. */
+    /** Returns whether the agent's start inhibitor is in place. */
     boolean isBlocked() {
         return disk.find(directory + "/.touch").filter(Inode::isDirectory).isPresent();
     }

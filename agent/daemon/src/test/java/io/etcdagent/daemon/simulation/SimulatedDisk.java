@@ -27,7 +27,7 @@ final class SimulatedDisk implements MemoryFileSystem.Listener {
     enum Area {
         /** The agent's state directory, with its checkpoint and its snapshots. */
         STATE,
-        /** etcd's data directory, with the start barrier and the staged data. */
+        /** etcd's data directory, with the start inhibitor and the staged data. */
         DATA
     }
 

@@ -250,7 +250,7 @@ final class SimulatedUnit implements EtcdUnit {
         return isStopped() && !startRequested;
     }
 
-    /** Returns whether the agent's start barrier is in the data directory. */
+    /** Returns whether the agent's start inhibitor is in the data directory. */
     boolean isStartBlocked() {
         return dataDirectory.isBlocked();
     }

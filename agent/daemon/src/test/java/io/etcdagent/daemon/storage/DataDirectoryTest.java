@@ -19,7 +19,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** {@code StagingEtcdIT} checks the start barrier against a real etcd. */
+/** {@code StagingEtcdIT} checks the start inhibitor against a real etcd. */
 class DataDirectoryTest {
 
     private static final String SUFFIX = "removed-1";
@@ -57,7 +57,7 @@ class DataDirectoryTest {
         return new DataDirectory(data, Optional.of(wal), mounts);
     }
 
-    /** Stages a database and a WAL of two segments, and creates the start barrier. */
+    /** Stages a database and a WAL of two segments, and creates the start inhibitor. */
     private static void stage(DataDirectory directory) throws IOException {
         directory.createStaging();
         write(directory.staging().path().resolve("member/snap/db"), "new");
@@ -80,7 +80,7 @@ class DataDirectoryTest {
     }
 
     @Test
-    void installStaged_replacesOnlyMemberDirectoryAndRemovesBarrier() throws IOException {
+    void installStaged_replacesOnlyMemberDirectoryAndRemovesInhibitor() throws IOException {
         write(data.resolve("fixtures/cert.pem"), "certificate");
         stage(withDefaultWal());
 
@@ -143,7 +143,7 @@ class DataDirectoryTest {
     }
 
     @Test
-    void installStaged_withoutBarrierOrStagedData_movesNothing() throws IOException {
+    void installStaged_withoutInhibitorOrStagedData_movesNothing() throws IOException {
         withDefaultWal().blockStart("test", "A test is running.");
         assertThrows(IOException.class, () -> withDefaultWal().installStaged(SUFFIX));
 
@@ -180,8 +180,8 @@ class DataDirectoryTest {
     }
 
     @Test
-    void blockStart_existingBarrier_replacesOwnerAndReason() throws IOException {
-        write(withDefaultWal().barrierPath(), "left behind by a killed etcd");
+    void blockStart_existingInhibitor_replacesOwnerAndReason() throws IOException {
+        write(withDefaultWal().inhibitorPath(), "left behind by a killed etcd");
         assertEquals(Optional.empty(), withDefaultWal().startBlockReason());
 
         withDefaultWal().blockStart("first", "First reason.");
@@ -195,8 +195,8 @@ class DataDirectoryTest {
     @Test
     void startBlockReason_symlink_isNotFollowed() throws IOException {
         write(root.resolve("secret"), "secret");
-        Path barrier = Files.createDirectory(withDefaultWal().barrierPath());
-        Files.createSymbolicLink(barrier.resolve("link"), root.resolve("secret"));
+        Path inhibitor = Files.createDirectory(withDefaultWal().inhibitorPath());
+        Files.createSymbolicLink(inhibitor.resolve("link"), root.resolve("secret"));
 
         assertFalse(withDefaultWal().startBlockReason().orElseThrow().contains("secret"));
     }

@@ -43,8 +43,8 @@ import org.slf4j.LoggerFactory;
  * <ul>
  *   <li>etcd runs until it is removed, because a cluster of two needs its vote. It therefore needs no rescue timer.
  *   <li>The unit and the data are changed only after a quorum has confirmed the removal.
- *   <li>The start barrier is created before the data is moved, so a start is harmless at any time: etcd exits either
- *       because it was removed, or because of the barrier.
+ *   <li>The start inhibitor is created before the data is moved, so a start is harmless at any time: etcd exits either
+ *       because it was removed, or because of the inhibitor.
  * </ul>
  */
 final class LeaveOperation extends MembershipOperation {

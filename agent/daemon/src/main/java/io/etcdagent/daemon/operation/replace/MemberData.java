@@ -106,16 +106,16 @@ public class MemberData {
     }
 
     /**
-     * Removes the start barrier if the operation has created it. A failure is only logged, because the preflight
+     * Removes the start inhibitor if the operation has created it. A failure is only logged, because the preflight
      * reports it.
      */
-    void removeBarrier(String operationId) {
+    void removeStartInhibitor(String operationId) {
         try {
             if (directory.isPresent() && directory.get().isStartBlockedBy(operationId)) {
                 directory.get().unblockStart();
             }
         } catch (IOException e) {
-            log.warn("Cannot remove the start barrier: {}", e.toString());
+            log.warn("Cannot allow etcd to start again: {}", e.toString());
         }
     }
 
@@ -139,7 +139,7 @@ public class MemberData {
         try {
             return directory().startBlockReason();
         } catch (IOException e) {
-            log.debug("Cannot read the start barrier", e);
+            log.debug("Cannot determine whether etcd is blocked from starting", e);
             return Optional.empty();
         }
     }

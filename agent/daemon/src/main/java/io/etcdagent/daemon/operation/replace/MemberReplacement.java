@@ -48,7 +48,7 @@ import org.slf4j.LoggerFactory;
  * checkpoint.
  *
  * <ul>
- *   <li>From {@link Phase#REMOVE} until the new data is installed, a start barrier makes the unit exit, whoever starts
+ *   <li>From {@link Phase#REMOVE} until the new data is installed, a start inhibitor makes the unit exit, whoever starts
  *       it. It therefore never bootstraps a cluster, and never runs at the same time as the {@link StagingEtcd}.
  *   <li>The old data stays in place until the new data is complete.
  *   <li>A member never loses its log: the leader assumes that a member keeps the entries it has acknowledged, and
@@ -187,8 +187,8 @@ final class MemberReplacement {
         try {
             blockStartIfEmpty();
         } catch (IOException e) {
-            // The next step places the barrier again and reports a failure.
-            log.warn("Cannot create the start barrier: {}", e.toString());
+            // The next step tries again and reports a failure.
+            log.warn("Cannot block etcd from starting: {}", e.toString());
         }
         try {
             run.advanceDurably(
@@ -263,7 +263,7 @@ final class MemberReplacement {
     }
 
     /**
-     * Replaces the local data with that of a new member, and removes the start barrier.
+     * Replaces the local data with that of a new member, and removes the start inhibitor.
      *
      * @return the down voters that prevent adding the member, or an empty list on success
      */
@@ -367,7 +367,7 @@ final class MemberReplacement {
         return run.checkpoint().kind().displayName() + " " + run.id() + " has not installed the new data yet.";
     }
 
-    /** Places the start barrier early if etcd has no WAL, because etcd would bootstrap a cluster at its next start. */
+    /** Creates the start inhibitor early if etcd has no WAL, because etcd would bootstrap a cluster at its next start. */
     void blockStartIfEmpty() throws IOException {
         DataDirectory data = memberData.directory();
         if (data.readMetadata().isEmpty() && data.startBlockReason().isEmpty()) {
@@ -375,7 +375,7 @@ final class MemberReplacement {
         }
     }
 
-    /** The barrier comes first, because a reboot, the rescue timer or an operator can start the unit at any time. */
+    /** The start inhibitor is created first, because a reboot, the rescue timer or an operator can start the unit at any time. */
     void stopAndBlockStart(DataDirectory data, String reason) throws RetryLaterException, IOException {
         data.blockStart(run.id(), reason);
         try {

@@ -58,7 +58,7 @@ import org.slf4j.LoggerFactory;
  * that members of different clusters never accept each other's data, and {@link OtherClusters} reports such a split on
  * every node.
  *
- * <p>The point of no return is the start barrier in {@link Phase#MOVE_ASIDE}. The gates are checked again immediately
+ * <p>The point of no return is the start inhibitor in {@link Phase#MOVE_ASIDE}. The gates are checked again immediately
  * before it, including after an agent restart. Until then, a failure leaves the unit and the data unchanged.
  */
 final class RebuildOperation extends Operation {

@@ -137,7 +137,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             OperationResult result = replacement.start(plan);
             return warning.isPresent() ? withDataWarning(result, warning.get()) : result;
         } catch (OperationAbortedException e) {
-            memberData.removeBarrier(run.id());
+            memberData.removeStartInhibitor(run.id());
             OperationResult result = procedure.undo(run, e);
             stop.releaseLock();
             if (!result.unfinished()) {
@@ -211,7 +211,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         try {
             replacement.blockStartIfEmpty();
         } catch (IOException e) {
-            throw OperationAbortedException.failed("Cannot create the start barrier", e);
+            throw OperationAbortedException.failed("Cannot block etcd from starting", e);
         }
     }
 

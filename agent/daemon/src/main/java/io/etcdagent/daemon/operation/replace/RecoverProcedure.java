@@ -120,7 +120,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
 
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
-        memberData.removeBarrier(checkpoint.operationId());
+        memberData.removeStartInhibitor(checkpoint.operationId());
         super.cleanUp(checkpoint);
     }
 

@@ -58,7 +58,7 @@ class RestoredDataTest {
     }
 
     @Test
-    void isInstalling_isTrueFromOwnBarrierUntilStagingIsDeleted() throws IOException {
+    void isInstalling_isTrueFromOwnInhibitorUntilStagingIsDeleted() throws IOException {
         write("data/staged-by-etcd-agent/member/snap/db", "new");
         RebuildManifest manifest = new RebuildManifest(
                 new RebuildParameters(null, "c", false), new PreStopState(true, 1, 2), List.of(), 3, 4, 5);

@@ -28,7 +28,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Checks the staging etcd and the start barrier against a real etcd. */
+/** Checks the staging etcd and the start inhibitor against a real etcd. */
 final class StagingEtcdIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
