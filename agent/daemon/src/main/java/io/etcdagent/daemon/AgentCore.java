@@ -190,7 +190,7 @@ public final class AgentCore implements AutoCloseable {
                                         host.preflight(),
                                         data.otherClusters(),
                                         members -> {
-                                            cluster.follow(members);
+                                            cluster.switchTo(members);
                                             data.otherClusters().forgetMembers();
                                         },
                                         cluster::disruptionRecordOf,

@@ -87,7 +87,7 @@ public final class AgentServices {
         core = new AgentCore(coreConfig, host, state, cluster, services.newDataAccess(), counters, services);
 
         selfRestart = createSelfRestart(supervised);
-        cluster.health().setUnitListener(this::followSettings);
+        cluster.health().setUnitListener(this::refreshSettings);
 
         HealthApi healthApi = new HealthApi(
                 cluster.health(),
@@ -184,7 +184,7 @@ public final class AgentServices {
                 () -> supervised && !isOperationRunning());
     }
 
-    private void followSettings(UnitState unit, boolean onDemand) {
+    private void refreshSettings(UnitState unit, boolean onDemand) {
         updateConfig(unit, onDemand);
         if (unit.mainPid() != 0) {
             selfRestart.checkConnectionSettings();

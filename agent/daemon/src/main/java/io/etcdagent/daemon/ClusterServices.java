@@ -145,14 +145,14 @@ public final class ClusterServices {
     public ClusterView latestView() {
         return health.latest().cluster();
     }
-    /** Makes the agent follow the given cluster, or none. Blocks until the next health check has completed. */
-    void follow(Optional<PersistedMembers> members) {
+    /** Switches the agent to the given cluster, or to none. Blocks until the next health check has completed. */
+    void switchTo(Optional<PersistedMembers> members) {
         probe.reset(members);
         health.refreshOrUnknown();
         sharedState.reconnect();
     }
 
-    /** Returns the disruption record of a cluster that the agent may not be following. */
+    /** Returns the disruption record of a cluster that the agent may not have switched to. */
     DisruptionRecord disruptionRecordOf(ClusterView cluster) {
         List<EtcdConnection> connections = cluster.observations().stream()
                 .filter(observation ->

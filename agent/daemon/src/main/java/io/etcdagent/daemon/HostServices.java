@@ -247,7 +247,7 @@ final class HostServices implements AgentCore.Extension {
     }
 
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
-    private ClusterView followRestore(ClusterView view) {
+    private ClusterView switchToRestoredCluster(ClusterView view) {
         rollbacks.acceptedSuccessor(view).ifPresent(cluster.probe()::switchTo);
         return view;
     }
@@ -256,7 +256,7 @@ final class HostServices implements AgentCore.Extension {
     public List<FollowUp> healthFollowUps() {
         return List.of(
                 (view, unit, onDemand) -> onDemand ? recheckRollbacks(view, unit) : view,
-                (view, unit, onDemand) -> followRestore(otherClusters.annotate(view)),
+                (view, unit, onDemand) -> switchToRestoredCluster(otherClusters.annotate(view)),
                 (view, unit, onDemand) -> newConnections.apply(view, onDemand),
                 (view, unit, onDemand) -> connectivity.annotate(view));
     }

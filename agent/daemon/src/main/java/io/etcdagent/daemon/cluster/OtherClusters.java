@@ -115,7 +115,7 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /**
-     * Forgets the members seen so far. Call this once the agent follows an unrelated cluster, so that the previous one is
+     * Forgets the members seen so far. Call this after a switch to an unrelated cluster, so that the previous one is
      * mistaken for neither a split brain nor a rebuild.
      */
     public void forgetMembers() {
@@ -368,7 +368,7 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /** Switches the agent to the rebuilt cluster, if there is one. Called when an operator requests a rejoin. */
-    public void followRebuiltCluster() {
+    public void switchToRebuiltCluster() {
         findRebuiltCluster().ifPresent(otherCluster -> {
             log.warn(
                     "This node's cluster has no quorum. Switching to the rebuilt cluster {}",

@@ -15,7 +15,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the discovered part of the configuration up to date, so that the agent follows its member to a new address.
+ * Keeps the discovered part of the configuration up to date, so that the agent detects a changed etcd endpoint.
  *
  * <p>Discovery calls systemctl, so it is repeated only for a new etcd process and while etcd does not respond. It is
  * never repeated for a process whose settings have been read: an edited config file describes the next start, not that

@@ -130,7 +130,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     public void start() {
         loop.start();
     }
-    /** Drops the cache and replaces the watch, which is necessary once the agent follows another cluster. */
+    /** Drops the cache and replaces the watch, which is necessary after a switch to another cluster. */
     public void reconnect() {
         reconnectRequested.set(true);
         invalidate(cacheKey -> true);

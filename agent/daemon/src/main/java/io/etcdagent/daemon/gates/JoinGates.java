@@ -77,7 +77,7 @@ public final class JoinGates {
     /**
      * The state of this host, which does not depend on the cluster to join.
      *
-     * @param observation a fresh observation of the unit, and of the cluster that the agent currently follows
+     * @param observation a fresh observation of the unit, and of the agent's current cluster
      * @param configuredMember the new member according to etcd's settings
      */
     public record HostState(
@@ -375,7 +375,7 @@ public final class JoinGates {
                 .toList());
     }
 
-    /** The commands of the shared gate would refer to the cluster that this agent currently follows. */
+    /** The commands of the shared gate would refer to this agent's current cluster. */
     private static GateResult noOtherDisruption(JoinContext context) {
         return StopGates.noOtherDisruption(context.record()).withAdvice(onMemberHost("etcd-agentctl lock"));
     }

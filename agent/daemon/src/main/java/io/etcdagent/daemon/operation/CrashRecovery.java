@@ -221,7 +221,7 @@ final class CrashRecovery {
                     && readUnitState().map(UnitState::isActive).orElse(false);
             return neverStopped
                     ? startAndVerify(state)
-                    : keepDown(disruption, Notice.of(disruption.describe()).withNext(NextCommands.START));
+                    : pendingMaintenance(disruption, Notice.of(disruption.describe()).withNext(NextCommands.START));
         }
         // If the operation has finished but its record remains, it was undone and failed to remove the record.
         boolean undone = sameOperation && running == null;
@@ -438,7 +438,7 @@ final class CrashRecovery {
                 && record.disruption().phase() != Phase.HOOK) {
             completeRecord(record);
         }
-        return keepDown(record.disruption(), notice);
+        return pendingMaintenance(record.disruption(), notice);
     }
 
     /**
@@ -453,7 +453,7 @@ final class CrashRecovery {
         }
     }
 
-    private PendingWork keepDown(Disruption stop, Notice notice) {
+    private PendingWork pendingMaintenance(Disruption stop, Notice notice) {
         boolean startedExternally = stop.kind() == OperationKind.STOP && isKnownToBeUp();
         return new PendingWork.Maintenance(
                 startedExternally

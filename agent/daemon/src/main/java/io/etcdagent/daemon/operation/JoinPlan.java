@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * clusters.
  *
  * @param target the cluster to join
- * @param origin the cluster that the agent followed before, or null if there was none
+ * @param origin the agent's previous cluster, or null if there was none
  * @param replaced the member that this host replaces, if any
  * @param startOnUndo whether etcd was running, so that an undo starts it again
  * @param unblockOnUndo whether etcd had data and was allowed to start, so that an undo removes the start inhibitor

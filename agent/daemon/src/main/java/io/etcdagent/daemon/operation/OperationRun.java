@@ -457,10 +457,10 @@ public final class OperationRun {
     }
 
     /**
-     * Returns whether the member was already down, or kept down by an explicit stop, when this operation started. If
-     * so, neither an undo nor the rescue timer may start it.
+     * Returns whether neither an undo nor the rescue timer may start the member, because it was already down or
+     * stopped for maintenance when this operation started.
      */
-    public boolean wasKeptDown() {
+    public boolean mustStayStopped() {
         return checkpoint.baselineOrNone().unitDown()
                 || (previous != null && previous.keepsMemberDown())
                 || (record != null && record.disruption().isKeepingMemberDown());

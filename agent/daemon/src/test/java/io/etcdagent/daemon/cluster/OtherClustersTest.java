@@ -63,20 +63,20 @@ class OtherClustersTest {
     }
 
     @Test
-    void followRebuiltCluster_rebuiltCluster_switches() {
+    void switchToRebuiltCluster_rebuiltCluster_switches() {
         OtherClusters otherClusters = withOtherClusterAtM2("m2");
         MemberList rebuilt = otherClusters.findRebuiltCluster().orElseThrow();
         assertEquals(new ClusterId(0x1f), rebuilt.clusterId());
         assertEquals(List.of(), switchedClusters);
 
-        otherClusters.followRebuiltCluster();
+        otherClusters.switchToRebuiltCluster();
 
         assertEquals(List.of(rebuilt), switchedClusters);
     }
 
     @Test
-    void followRebuiltCluster_unrelatedCluster_doesNotSwitch() {
-        withOtherClusterAtM2("unrelated").followRebuiltCluster();
+    void switchToRebuiltCluster_unrelatedCluster_doesNotSwitch() {
+        withOtherClusterAtM2("unrelated").switchToRebuiltCluster();
 
         assertEquals(List.of(), switchedClusters);
     }

@@ -127,7 +127,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
         run.recordInvocationId();
         ensureRecord(member);
         findRecord();
-        if (!run.wasKeptDown()) {
+        if (!run.mustStayStopped()) {
             stop.armRescueTimer(SafeStop.MAX_STOP_DELAY);
         }
         run.enterPhase(Phase.UPDATE, "changing the peer URL to " + describeUrls());
@@ -209,7 +209,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
         Notice notice = new Notice(
                 "The peer URL of " + run.node().label() + " is now " + describeUrls() + ", but etcd was not restarted.",
                 result.notice().details(),
-                List.of(run.wasKeptDown() ? START : RESTART));
+                List.of(run.mustStayStopped() ? START : RESTART));
         return new OperationResult(OperationState.FAILED, notice, result.gates(), result.unfinished(), null, false);
     }
 

@@ -193,11 +193,11 @@ final class JoinGateCheck implements OperationGates {
     }
 
     private static boolean isServingVoter(HostState host, ClusterView cluster) {
-        ClusterView followed = host.observation().cluster();
-        return followed.members()
+        ClusterView currentCluster = host.observation().cluster();
+        return currentCluster.members()
                         .map(MemberList::clusterId)
                         .equals(cluster.members().map(MemberList::clusterId))
-                && followed.localMember()
+                && currentCluster.localMember()
                         .filter(member ->
                                 member.name().equals(host.configuredMember().name()))
                         .filter(cluster.servingVoters()::contains)
@@ -219,8 +219,8 @@ final class JoinGateCheck implements OperationGates {
 
     private ClusterView observeCluster(OperationRequest request, URI endpoint, HostState host)
             throws UnusableEndpointException {
-        ClusterView followed = host.observation().cluster();
-        refuseIfServingOtherCluster(followed, endpoint);
+        ClusterView currentCluster = host.observation().cluster();
+        refuseIfServingOtherCluster(currentCluster, endpoint);
         MemberList list;
         try {
             connections.get(endpoint).linearizableRead(CALL_TIMEOUT);
@@ -236,7 +236,7 @@ final class JoinGateCheck implements OperationGates {
             throw new UnusableEndpointException(JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId()));
         }
         ClusterView preview = services.otherClusters().preview(list);
-        boolean isFollowed = followed.members()
+        boolean isCurrentCluster = currentCluster.members()
                 .filter(members -> members.clusterId().equals(list.clusterId()))
                 .isPresent();
         return preview.toBuilder()
@@ -244,15 +244,15 @@ final class JoinGateCheck implements OperationGates {
                 .observations(preview.observations().stream()
                         .map(observation -> withLiveness(observation, host.configuredMember()))
                         .toList())
-                .dataLoss(isFollowed ? followed.dataLoss() : ClusterView.DataLoss.NONE)
+                .dataLoss(isCurrentCluster ? currentCluster.dataLoss() : ClusterView.DataLoss.NONE)
                 .build();
     }
 
     /** Prevents a caller from using the agent of an active member to send its etcd password to an arbitrary address. */
-    private static void refuseIfServingOtherCluster(ClusterView followed, URI endpoint)
+    private static void refuseIfServingOtherCluster(ClusterView currentCluster, URI endpoint)
             throws UnusableEndpointException {
-        Member local = followed.localMember().filter(followed::isServing).orElse(null);
-        MemberList list = followed.members().orElse(null);
+        Member local = currentCluster.localMember().filter(currentCluster::isServing).orElse(null);
+        MemberList list = currentCluster.members().orElse(null);
         if (local != null
                 && list != null
                 && list.voters().size() > 1

@@ -173,7 +173,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         run.enterPhase(
                 Phase.QUEUE,
                 "switching the agent to cluster " + target.clusterId().hex());
-        services.follow().accept(Optional.of(plan.target()));
+        services.switchCluster().accept(Optional.of(plan.target()));
         run.setMember(
                 target.clusterId(), localEtcd.configuredMember().orElseThrow().fallbackId());
     }
@@ -208,9 +208,9 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
             if (run.checkpoint().phase() == Phase.RECORD) {
                 procedure.removeRecord(run.checkpoint());
             }
-            // The lock can be released only while the agent follows its cluster.
+            // Release the lock before switching back, because it is stored in the cluster to join.
             stop.releaseLock();
-            procedure.followOrigin(run.checkpoint());
+            procedure.switchToOrigin(run.checkpoint());
             procedure.complete(run.checkpoint(), result.state());
             return result;
         } catch (CoordinationException | OperationStoreException e) {
@@ -390,7 +390,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
             localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
         }
         data.deleteStaging();
-        procedure.followOrigin(run.checkpoint());
+        procedure.switchToOrigin(run.checkpoint());
         if (!restorable) {
             return Stream.concat(
                             Stream.of(

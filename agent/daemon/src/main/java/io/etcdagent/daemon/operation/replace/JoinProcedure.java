@@ -49,9 +49,9 @@ public final class JoinProcedure implements ResumableProcedure {
     /**
      * The services that a join needs in addition to those of every operation.
      *
-     * @param etcd the cluster that the agent follows, reached through the other members first
-     * @param follow makes the agent follow a cluster, or none, and blocks until it does
-     * @param recordOf returns the disruption record of a cluster that the agent may not be following
+     * @param etcd the agent's current cluster, reached through the other members first
+     * @param switchCluster switches the agent to a cluster, or to none, and blocks until that is complete
+     * @param recordOf returns the disruption record of a cluster that the agent may not have switched to
      * @param host the name of this host
      */
     public record Services(
@@ -62,7 +62,7 @@ public final class JoinProcedure implements ResumableProcedure {
             PeerCheck peerCheck,
             Preflight preflight,
             OtherClusters otherClusters,
-            Consumer<Optional<PersistedMembers>> follow,
+            Consumer<Optional<PersistedMembers>> switchCluster,
             Function<ClusterView, DisruptionRecord> recordOf,
             Keys keys,
             String host) {}
@@ -152,7 +152,7 @@ public final class JoinProcedure implements ResumableProcedure {
     @Override
     public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
         JoinPlan plan = plan(checkpoint);
-        followTarget(plan);
+        switchToTarget(plan);
         if (!observer.observeCluster().isListStale()) {
             return Optional.empty();
         }
@@ -161,33 +161,33 @@ public final class JoinProcedure implements ResumableProcedure {
                 .withNext("To check the members", "etcd-agentctl health")));
     }
 
-    /** Switches to the cluster to join, unless the agent already follows it with a member list that may be newer. */
-    private void followTarget(JoinPlan plan) {
-        Optional<String> followedId =
+    /** Switches to the cluster to join, unless the agent has already switched and may have a newer member list. */
+    private void switchToTarget(JoinPlan plan) {
+        Optional<String> currentId =
                 observer.observeCluster().members().map(list -> list.clusterId().hex());
-        if (!followedId.equals(Optional.of(plan.target().clusterId()))) {
-            services.follow().accept(Optional.of(plan.target()));
+        if (!currentId.equals(Optional.of(plan.target().clusterId()))) {
+            services.switchCluster().accept(Optional.of(plan.target()));
         }
     }
 
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
         if (checkpoint.phase() != Phase.QUEUE && checkpoint.phase() != Phase.CHECK) {
-            followTarget(plan(checkpoint));
+            switchToTarget(plan(checkpoint));
             removeRecord(checkpoint);
         }
-        followOrigin(checkpoint);
+        switchToOrigin(checkpoint);
         complete(checkpoint, OperationState.FAILED);
     }
 
-    /** Removes the disruption record if it belongs to the join. The agent must be following the cluster to join. */
+    /** Removes the disruption record if it belongs to the join. The agent must have switched to the target. */
     void removeRecord(OperationCheckpoint checkpoint) throws CoordinationException {
         coordination.record().clearIfOwnedBy(checkpoint.operationId());
     }
 
-    /** Switches back to the cluster that the agent followed before the join, if any. */
-    void followOrigin(OperationCheckpoint checkpoint) {
-        services.follow().accept(Optional.ofNullable(plan(checkpoint).origin()));
+    /** Switches back to the agent's cluster from before the join, if any. */
+    void switchToOrigin(OperationCheckpoint checkpoint) {
+        services.switchCluster().accept(Optional.ofNullable(plan(checkpoint).origin()));
     }
 
     /** Marks an undone join as finished, or restores the unfinished operation that preceded it. */

@@ -192,7 +192,7 @@ final class RebuildOperation extends Operation {
 
     private void stopEtcd() throws OperationAbortedException {
         run.enterPhase(Phase.STOP, "stopping etcd to flush its database file");
-        if (!run.wasKeptDown()) {
+        if (!run.mustStayStopped()) {
             // The restore can take an hour. If the agent dies during it, the timer starts etcd with its old data.
             run.timerRenewal().arm();
         }

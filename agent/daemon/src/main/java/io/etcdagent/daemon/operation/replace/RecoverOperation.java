@@ -109,7 +109,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         }
         Optional<MemberList> previousCluster = Optional.empty();
         try {
-            previousCluster = followRebuiltCluster();
+            previousCluster = switchToRebuiltCluster();
             stop.acquireLock();
             stop.awaitGates();
             ClusterView cluster = observer.observeCluster();
@@ -120,7 +120,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             blockStartIfEmpty();
             takeSnapshot();
             writeOrReuseRecord();
-            if (!run.wasKeptDown()) {
+            if (!run.mustStayStopped()) {
                 // If etcd was stopped deliberately, the timer must not start it when the agent dies.
                 stop.armRescueTimer(COMMIT_TIMEOUT);
             }
@@ -173,7 +173,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
      *
      * @return the cluster to switch back to if the recovery is undone, or empty if the agent did not switch
      */
-    private Optional<MemberList> followRebuiltCluster() throws OperationAbortedException {
+    private Optional<MemberList> switchToRebuiltCluster() throws OperationAbortedException {
         Optional<MemberList> rebuiltMembers = otherClusters.findRebuiltCluster();
         if (rebuiltMembers.isEmpty()) {
             return Optional.empty();
@@ -194,12 +194,12 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     }
 
     /**
-     * Stops a local member of the old cluster. That cluster has no quorum to lose, and the member would help it to
-     * regain one.
+     * Stops a local member of the old cluster, so that it cannot restore the quorum of that cluster. The stop is safe,
+     * because the old cluster has already lost its quorum.
      */
     private void stopOldMember() throws OperationAbortedException {
         run.enterPhase(Phase.CHECK, "the cluster was rebuilt on another host");
-        if (!run.wasKeptDown()) {
+        if (!run.mustStayStopped()) {
             run.reportProgress("stopping etcd, which still belongs to the old cluster");
             stopEtcd();
             stoppedOldMember = true;
@@ -215,7 +215,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         }
     }
 
-    /** Takes a snapshot of a healthy voter, preferring a follower to spare the leader. */
+    /** Takes a snapshot of a healthy voter, preferring a follower to avoid load on the leader. */
     private void takeSnapshot() throws OperationAbortedException {
         run.enterPhase(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
         ClusterView cluster = observer.observeCluster();

@@ -126,7 +126,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
 
     @Override
     public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
-        otherClusters.followRebuiltCluster();
+        otherClusters.switchToRebuiltCluster();
         ClusterView cluster = observer.observeCluster();
         if (cluster.isListStale()) {
             memberData.completeInstallation(checkpoint);

@@ -93,7 +93,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
 
     /** Undoes an operation before its point of no return, and starts etcd again if it was running before. */
     OperationResult undo(OperationRun run, OperationAbortedException reason) {
-        if (run.checkpoint().mayHaveStoppedEtcd() && !run.wasKeptDown()) {
+        if (run.checkpoint().mayHaveStoppedEtcd() && !run.mustStayStopped()) {
             try {
                 lifecycle.starter().start();
             } catch (UnsafeStartException e) {
