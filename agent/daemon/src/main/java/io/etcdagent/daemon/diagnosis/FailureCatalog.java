@@ -312,7 +312,7 @@ final class FailureCatalog {
             // Binary, settings and addresses
             failure(DiagnosisId.PORT_IN_USE, FATAL)
                     .logPatterns("bind: address already in use")
-                    .describe("Another process is already listening on an address of {member}.")
+                    .describe("Another process is already listening on a port that {member} is configured to use.")
                     .nextStep("Find the process", "ss -ltnp")
                     .nextStep("Stop that process, or change etcd's listen URLs", "{settings}")
                     .suggestStart()
@@ -359,7 +359,7 @@ final class FailureCatalog {
                     .logPatterns("tls: private key does not match public key")
                     .logPatterns("tls: failed to find any PEM data")
                     .logPatterns("could not get certs")
-                    .describe("A certificate or key file of etcd is missing or unreadable, or the key does not match.")
+                    .describe("One of etcd's TLS files is missing or unreadable, or a key does not match its certificate.")
                     .nextStep("Check the configured files, and make them readable by etcd's user", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
