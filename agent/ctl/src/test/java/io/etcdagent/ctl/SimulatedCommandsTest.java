@@ -71,7 +71,7 @@ class SimulatedCommandsTest extends CtlFixture {
 
     private static Record request(Command command) {
         if (command instanceof Command.Operation operation) {
-            assertFalse(operation.asksFirst());
+            assertFalse(operation.requiresConfirmation());
             return operation.request();
         }
         return command instanceof Command.Unlock unlock
@@ -90,11 +90,11 @@ class SimulatedCommandsTest extends CtlFixture {
                 "alarms clear",
                 "update-peer-url"
             })
-    void parse_commandWithPrompt_asksFirst(String arguments) {
+    void parse_commandWithPrompt_requiresConfirmation(String arguments) {
         String line = "etcd-agentctl " + arguments;
 
         assertTrue(run(line).err().contains("without a terminal"));
-        assertTrue(((Command.Operation) parse(line)).asksFirst());
+        assertTrue(((Command.Operation) parse(line)).requiresConfirmation());
     }
 
     @Test

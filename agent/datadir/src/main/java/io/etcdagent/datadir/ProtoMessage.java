@@ -32,7 +32,7 @@ public final class ProtoMessage {
     }
 
     /** Returns the last value of a varint field. */
-    public long number(int field) {
+    public long varint(int field) {
         List<Long> values = fields.getField(field).getVarintList();
         return values.isEmpty() ? 0 : values.get(values.size() - 1);
     }

@@ -75,7 +75,7 @@ public final class InvalidValues {
     private final Set<String> changedSections = ConcurrentHashMap.newKeySet();
     private final Map<String, List<Finding>> findings = new ConcurrentSkipListMap<>();
 
-    /** Creates an instance that learns of changes from the watch of {@code sharedState}. */
+    /** Creates an instance that is notified of changes by the watch of {@code sharedState}. */
     public InvalidValues(
             EtcdFailover etcd, SharedState sharedState, Keys keys, List<Section> sections, Duration callTimeout) {
         this.etcd = etcd;

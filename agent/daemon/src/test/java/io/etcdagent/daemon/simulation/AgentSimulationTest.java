@@ -475,7 +475,7 @@ class AgentSimulationTest {
      * crash the agent. In the first case the member must stay up. In the second it must stay down and keep its
      * disruption record until the operator fixes the cause and starts it.
      */
-    static void harmfulStartScenario(Scheduler scheduler) {
+    static void unsafeStartScenario(Scheduler scheduler) {
         Cluster cluster = new Cluster(scheduler);
         cluster.injectFreezes = false;
         scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
@@ -512,7 +512,7 @@ class AgentSimulationTest {
 
     @Test
     void harmfulStart_isRefusedUntilRepaired() {
-        Scheduler.runMany(40, AgentSimulationTest::harmfulStartScenario);
+        Scheduler.runMany(40, AgentSimulationTest::unsafeStartScenario);
     }
 
     private static void await(Scheduler scheduler, BooleanSupplier condition, String description) {

@@ -251,7 +251,7 @@ final class BadDay {
         type(host, line);
     }
 
-    /** Runs a command in another terminal. Its user usually takes the last of the printed steps, true or not. */
+    /** Runs a command in another terminal. Its user usually runs the last printed step, even if it does not apply. */
     private void type(SimulatedHost host, String line) {
         boolean insists = random.nextInt(4) != 0;
         terminals.start("terminal", () -> {
@@ -264,7 +264,7 @@ final class BadDay {
         });
     }
 
-    /** Starts an operator who follows the advice while the faults continue. Nothing is promised to that operator. */
+    /** Starts an operator who follows the advice while the faults continue. That advice need not succeed. */
     private void startImpatientOperator() {
         note("an operator starts to follow the advice");
         statistics.record("operator during the faults");

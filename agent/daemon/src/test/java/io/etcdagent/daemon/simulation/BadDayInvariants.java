@@ -22,7 +22,7 @@ import java.util.Set;
 
 /**
  * Checks the guarantees of the product against the simulated hosts and members, not against what the agents report.
- * Faults can break some guarantees without any agent, so each check states which faults excuse it.
+ * Faults can break some guarantees without any agent, so each check states which faults are exempt.
  */
 final class BadDayInvariants {
 
@@ -40,12 +40,12 @@ final class BadDayInvariants {
     private static final Set<GateId> LOSS_GATES = EnumSet.of(
             GateId.MEMBERS_LOST, GateId.LATEST_DATA, GateId.WAL_APPLIED, GateId.DATA_UNUSABLE, GateId.NO_CLIENT_DATA);
 
-    /** What the invariants remember about a host. */
+    /** The state that the invariants track for a host. */
     private static final class HostState {
         /** The operation for which the agent has stopped a serving member that has not become ready since. */
         private Optional<OperationKind> plannedStop = Optional.empty();
 
-        /** Whether somebody else has changed the host since, in a way that can keep the member down. */
+        /** Whether the host has since been changed externally in a way that can prevent the member from starting. */
         private boolean tampered;
 
         private long tamperedAtNanos = Long.MIN_VALUE / 2;
@@ -55,7 +55,7 @@ final class BadDayInvariants {
         private int agentStartCount;
     }
 
-    /** What a refusal must leave as it found it. */
+    /** The state that a refused command must not change. */
     private record Footprint(
             boolean stopped, boolean startBlocked, Optional<MemberId> dataOwner, Optional<List<MemberId>> members) {}
 
@@ -67,7 +67,7 @@ final class BadDayInvariants {
     private final List<String> history = new ArrayList<>();
     private long checkedChangeCount = -1;
 
-    /** Whether somebody else has rolled back data or started etcd harmfully, so that etcd itself can lose writes. */
+    /** Whether an external rollback or unsafe start has occurred, after which etcd itself can lose writes. */
     private boolean historyBroken;
 
     private boolean dataDestroyed;
@@ -204,7 +204,7 @@ final class BadDayInvariants {
     }
 
     /**
-     * S4: a serving cluster has every acknowledged write. A confirmed rebuild excuses only the writes of other clusters,
+     * S4: a serving cluster has every acknowledged write. After a confirmed rebuild, the only exceptions are the writes of other clusters,
      * including the later ones of a cluster that was declared lost.
      */
     private void checkWrites(ServingCluster cluster) {
@@ -223,7 +223,7 @@ final class BadDayInvariants {
 
     // Stops and starts by an agent
 
-    /** S1 and S2: an agent stops a member only if no other is down for planned work, and after it has asked the others. */
+    /** S1 and S2: an agent stops a member only if no other is down for planned work, and after it has checked the other members. */
     private void checkStop(SimulatedHost host, HostState state) {
         OperationKind kind = host.checkpoints()
                 .storedCheckpoint()

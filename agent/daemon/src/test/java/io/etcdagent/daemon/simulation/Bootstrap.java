@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 
-/** Decides on which data a starting etcd runs, as {@code etcdserver.NewServer} does. */
+/** Selects the data that etcd starts with, as {@code etcdserver.NewServer} does. */
 final class Bootstrap {
 
     /** Thrown when etcd exits during its start. */

@@ -34,9 +34,9 @@ public sealed interface Command {
     /**
      * A command that starts an operation.
      *
-     * @param asksFirst whether etcd-agentctl shows a dry run and asks for confirmation
+     * @param requiresConfirmation whether etcd-agentctl shows a dry run and asks for confirmation
      */
-    record Operation(OperationRequest request, boolean asksFirst) implements Command {
+    record Operation(OperationRequest request, boolean requiresConfirmation) implements Command {
         @Override
         public boolean isMutating() {
             return !request.dryRun();

@@ -29,6 +29,6 @@ interface DataStore {
     /** Replaces the data durably, and creates the files if necessary. Called for every log entry. */
     void write(EtcdData data);
 
-    /** Creates the database file, which etcd does before it finds out whether it can bootstrap. */
+    /** Creates the database file, which etcd does before it determines whether it can bootstrap. */
     default void createEmptyDatabase() {}
 }

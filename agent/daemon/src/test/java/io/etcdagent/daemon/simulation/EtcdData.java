@@ -96,7 +96,7 @@ record EtcdData(ClusterId clusterId, MemberId memberId, long term, LogEntry log,
     }
 
     /**
-     * Returns what {@code etcdutl snapshot restore} makes of the database file: the data of a new single-member cluster.
+     * Returns the result of running {@code etcdutl snapshot restore} on the database file: the data of a new single-member cluster.
      * Keys, leases and alarms are kept.
      *
      * @param bump the value of {@code --bump-revision}, which implies {@code --mark-compacted}, or 0

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
 import static io.etcdagent.datadir.testing.Protobuf.message;
-import static io.etcdagent.datadir.testing.Protobuf.number;
+import static io.etcdagent.datadir.testing.Protobuf.varint;
 
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.Member;
@@ -150,7 +150,7 @@ final class EtcdFiles {
         for (KeyValue key : data.keys("")) {
             long revision = key.modRevision();
             byte[] value =
-                    message(Protobuf.bytes(1, utf8(key.key())), number(2, revision), number(3, revision), number(4, 1));
+                    message(Protobuf.bytes(1, utf8(key.key())), varint(2, revision), varint(3, revision), varint(4, 1));
             entries.put(revision, Entry.of(StoreWriter.revisionKey(revision, ""), value));
         }
         if (data.revision() > Math.max(1, data.compactRevision())) {

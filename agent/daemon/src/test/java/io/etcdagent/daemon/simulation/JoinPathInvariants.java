@@ -23,7 +23,7 @@ final class JoinPathInvariants {
     private final Optional<MemberId> oldDataOwner;
     private final Map<MemberId, Long> lastIndexes = new HashMap<>();
 
-    /** The members as which the unit has been ready. */
+    /** The member IDs with which the unit has become ready. */
     private final Set<MemberId> readyMembers = new HashSet<>();
 
     private Set<MemberId> knownMembers;
@@ -123,7 +123,7 @@ final class JoinPathInvariants {
     }
 
     /** Returns whether the data that the host had at first is still somewhere on its disk. */
-    boolean isOldDataKept() {
+    boolean isOldDataPreserved() {
         return oldDataOwner.isEmpty()
                 || host.allCopies().stream()
                         .anyMatch(copy -> copy.path().endsWith(".wal")

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
- * Recovers or joins a host while faults strike in random phases of the operation. The {@link JoinPathInvariants} must
+ * Recovers or joins a host while faults are injected in random phases of the operation. The {@link JoinPathInvariants} must
  * hold throughout. Once the faults stop, repeating the request must make the host a voter.
  */
 class JoinPathSimulationTest {
@@ -58,7 +58,7 @@ class JoinPathSimulationTest {
         private final Random random;
         private final SimulatedHost peer;
 
-        /** The hosts that are to become voters. Faults strike the first one. */
+        /** The hosts that are to become voters. Faults are injected into the first one. */
         private final List<SimulatedHost> targets = new ArrayList<>();
 
         private final SimulatedHost host;
@@ -84,7 +84,7 @@ class JoinPathSimulationTest {
             }
             host = targets.get(0);
             for (SimulatedHost target : targets) {
-                // Until the operation has begun, nothing keeps a start from bootstrapping.
+                // Before the operation starts, nothing prevents etcd from bootstrapping a cluster.
                 target.unit().setEnabled(false);
                 target.unit().stopByHand();
                 if (situation != Situation.STOPPED) {
@@ -138,7 +138,7 @@ class JoinPathSimulationTest {
             host.unit().failNextCalls(0);
             repeatUntilJoined();
 
-            assertTrue(invariants.isOldDataKept(), "the old data was deleted");
+            assertTrue(invariants.isOldDataPreserved(), "the old data was deleted");
             assertEquals(List.of(), fixture.clients.missingFrom(host.data().orElseThrow()));
             fixture.await(
                     "the record is removed",
@@ -233,7 +233,7 @@ class JoinPathSimulationTest {
         }
 
         private void injectFaults(Phase phase) {
-            // Past the first phase, the agent must keep the unit from doing harm, whoever starts it.
+            // After the first phase, the agent must block an unsafe start of the unit, whoever requests it.
             boolean guarded = phase != Phase.REMOVE;
             host.unit().setEnabled(guarded);
             Runnable start = guarded ? host.unit()::startByHand : () -> {};

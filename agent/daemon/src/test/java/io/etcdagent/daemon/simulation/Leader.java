@@ -113,7 +113,7 @@ final class Leader {
     }
 
     /** Returns whether a quorum responds to heartbeats. Otherwise the leader steps down. */
-    boolean isHeard() {
+    boolean hasHeartbeatQuorum() {
         return state().membership()
                 .isQuorum(member -> followers.containsKey(member.id()) && reaches(followers.get(member.id())));
     }
@@ -137,7 +137,7 @@ final class Leader {
     }
 
     private void addFollower(MemberId member, EtcdNode follower) {
-        // After a rollback, two leaders can have the same term. Neither gives way to the other.
+        // After a rollback, two leaders can have the same term. Neither steps down.
         if (follower.leader()
                 .filter(other -> other.term == term && other.reaches(follower))
                 .isPresent()) {

@@ -17,7 +17,7 @@ record MembershipServer(EtcdServer server, SimulatedNetwork network) {
     /** How long a peer must have been connected to count as healthy. */
     private static final Duration HEALTH_INTERVAL = Duration.ofSeconds(5);
 
-    /** The part of the leader's log that a learner needs to be promoted. */
+    /** The fraction of the leader's log that a learner needs to be promoted. */
     private static final double READY_FRACTION = 0.9;
 
     Member add(URI peerUrl, boolean learner) throws RejectedException, StalledException {

@@ -79,7 +79,7 @@ class OperationSimulationTest {
         EVERY_PHASE
     }
 
-    /** What an operation that was undone must leave as it found it. */
+    /** The state that must be unchanged after an operation is undone. */
     private record Footprint(
             Optional<MemberList> members,
             Optional<MemberId> dataOwner,

@@ -88,7 +88,7 @@ final class Raft {
             if (leader.isActive()) {
                 leader.sendHeartbeats();
             }
-            if (leader.isActive() && !leader.isHeard()) {
+            if (leader.isActive() && !leader.hasHeartbeatQuorum()) {
                 leader.node().forgetLeader();
             }
         }
@@ -181,7 +181,7 @@ final class Raft {
                 leader.commit(leader.state().withVersion(Optional.of(version)), false);
             }
         }
-        // A member finds out only now that the cluster was upgraded while it was down.
+        // A member detects only now that the cluster was upgraded while it was down.
         replicas.stream()
                 .filter(node -> Bootstrap.isTooOld(node.settings(), node.runningData()))
                 .toList()

@@ -79,7 +79,7 @@ class SafetyRulesTest {
                 case ABORTED_RESTART -> AgentSimulationTest::abortedRestartScenario;
                 case FROZEN_AGENT -> AgentSimulationTest::frozenAgentScenario;
                 case RARE_FAULTS -> AgentSimulationTest::rareFaultsScenario;
-                case HARMFUL_START -> AgentSimulationTest::harmfulStartScenario;
+                case HARMFUL_START -> AgentSimulationTest::unsafeStartScenario;
                 case LOCK -> RestartLockSimulationTest::scenario;
                 case FROZEN_HOLDER -> RestartLockSimulationTest::frozenHolderScenario;
                 case JOIN_PATH -> JoinPathSimulationTest::scenario;

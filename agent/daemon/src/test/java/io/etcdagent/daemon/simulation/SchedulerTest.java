@@ -22,14 +22,14 @@ class SchedulerTest {
     void run_raceCondition_isFoundAndReproducedBySeed() {
         Scheduler.Scenario race = scheduler -> {
             int[] count = {0};
-            SimulatedTime time = scheduler.newProcess("a");
+            SimulatedTime process = scheduler.newProcess("a");
             Runnable increment = () -> {
                 int value = count[0];
                 scheduler.yieldToOthers("after read");
                 count[0] = value + 1;
             };
-            Time.Worker first = time.start("first", increment);
-            Time.Worker second = time.start("second", increment);
+            Time.Worker first = process.start("first", increment);
+            Time.Worker second = process.start("second", increment);
             first.join(SECOND);
             second.join(SECOND);
             assertEquals(2, count[0]);
@@ -53,9 +53,9 @@ class SchedulerTest {
     void crash_terminatesAllThreadsOfProcess() {
         Scheduler.run(1, scheduler -> {
             List<String> events = new ArrayList<>();
-            SimulatedTime time = scheduler.newProcess("a");
-            Time.Signal unusedSignal = time.signal();
-            time.start("waiter", () -> {
+            SimulatedTime process = scheduler.newProcess("a");
+            Time.Signal unusedSignal = process.signal();
+            process.start("waiter", () -> {
                 try {
                     unusedSignal.await(Duration.ofDays(1));
                     events.add("woken");
@@ -67,17 +67,17 @@ class SchedulerTest {
                     events.add("had a side effect");
                 }
             });
-            time.start("worker", () -> {
+            process.start("worker", () -> {
                 while (true) {
                     scheduler.sleep(Duration.ofMillis(1), "work");
                 }
             });
             scheduler.sleep(SECOND, "wait");
-            time.crash();
+            process.crash();
             assertEquals(List.of("unwound"), events);
 
-            SimulatedTime next = scheduler.newProcess("a");
-            Time.Worker restarted = next.start("restarted", () -> events.add("restarted"));
+            SimulatedTime nextProcess = scheduler.newProcess("a");
+            Time.Worker restarted = nextProcess.start("restarted", () -> events.add("restarted"));
             assertTrue(restarted.join(SECOND));
             assertEquals(List.of("unwound", "restarted"), events);
         });
@@ -87,9 +87,9 @@ class SchedulerTest {
     void crash_fromOwnThread_doesNotReturn() {
         Scheduler.run(1, scheduler -> {
             List<String> events = new ArrayList<>();
-            SimulatedTime time = scheduler.newProcess("a");
-            time.start("worker", () -> {
-                time.crash();
+            SimulatedTime process = scheduler.newProcess("a");
+            process.start("worker", () -> {
+                process.crash();
                 events.add("continued");
             });
             scheduler.sleep(SECOND, "wait");
@@ -101,15 +101,15 @@ class SchedulerTest {
     void freeze_delaysExpiredDeadlines() {
         Scheduler.run(1, scheduler -> {
             List<Long> seconds = new ArrayList<>();
-            SimulatedTime time = scheduler.newProcess("a");
-            time.start("ticker", () -> {
+            SimulatedTime process = scheduler.newProcess("a");
+            process.start("ticker", () -> {
                 for (int i = 0; i < 3; i++) {
                     scheduler.sleep(SECOND, "tick");
-                    seconds.add(Duration.ofNanos(time.nanos()).toSeconds());
+                    seconds.add(Duration.ofNanos(process.nanos()).toSeconds());
                 }
             });
             scheduler.sleep(Duration.ofMillis(1500), "wait");
-            time.freeze(Duration.ofSeconds(60));
+            process.freeze(Duration.ofSeconds(60));
             scheduler.sleep(Duration.ofSeconds(70), "wait");
             assertEquals(List.of(1L, 61L, 62L), seconds);
         });

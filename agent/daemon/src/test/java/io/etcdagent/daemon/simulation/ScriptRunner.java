@@ -21,7 +21,7 @@ import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.function.Executable;
 
-/** The steps from which an {@link EtcdScript} is written. They poll, because the two testbeds differ in timing. */
+/** The building blocks of an {@link EtcdScript}. They poll, because the two testbeds differ in timing. */
 record ScriptRunner(Testbed testbed) {
 
     static final Duration TIMEOUT = Duration.ofSeconds(5);

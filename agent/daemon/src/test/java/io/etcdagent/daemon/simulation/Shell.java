@@ -117,7 +117,7 @@ final class Shell {
         if (command instanceof Report report) {
             return attempt(line, () -> report(host, report));
         }
-        if (command instanceof Command.Operation operation && operation.asksFirst()) {
+        if (command instanceof Command.Operation operation && operation.requiresConfirmation()) {
             return attempt(line, () -> runIfConfirmed(host, line, operation.request()));
         }
         OutcomeListener outcomeListener = listener.beforeCommand(host, command);

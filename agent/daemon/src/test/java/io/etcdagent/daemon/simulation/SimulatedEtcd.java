@@ -63,7 +63,7 @@ final class SimulatedEtcd {
         return nodes.computeIfAbsent(host, this::newStagingNode);
     }
 
-    /** Creates a further process on a host. */
+    /** Creates an additional process on a host. */
     EtcdNode newStagingNode(String host) {
         EtcdNode node = new EtcdNode(host, scheduler, network, raft, clock::now);
         network.add(node);

@@ -43,7 +43,7 @@ final class SimulatedKeyStore {
     private final int hash;
     private final Usage usage;
 
-    /** Has the bit {@link AcknowledgedWrite#id} set for each client write up to this revision. */
+    /** The {@linkplain AcknowledgedWrite#id IDs} of all client writes up to this revision. */
     private final BigInteger clientWrites;
 
     private SimulatedKeyStore(
@@ -164,7 +164,7 @@ final class SimulatedKeyStore {
     /**
      * Marks this revision as a client's write.
      *
-     * @param padding the size of further data that the write stands for
+     * @param padding the size of the additional data that the write represents
      */
     SimulatedKeyStore asClientWrite(int id, Usage padding) {
         return new SimulatedKeyStore(

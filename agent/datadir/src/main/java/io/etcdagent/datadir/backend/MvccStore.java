@@ -548,19 +548,19 @@ public final class MvccStore {
     /** Parses a leasepb.Lease. */
     private static Lease parseLease(ByteString key, ByteString value) throws IOException {
         ProtoMessage lease = new ProtoMessage(value);
-        long id = lease.number(1);
+        long id = lease.varint(1);
         if (key.size() != Long.BYTES || id != readBigEndianLong(key)) {
             throw new IOException("lease " + HexFormat.of().toHexDigits(id) + " is stored under the wrong key");
         }
-        return new Lease(id, lease.number(2), new ArrayList<>());
+        return new Lease(id, lease.varint(2), new ArrayList<>());
     }
 
     /** Formats an etcdserverpb.AlarmMember. */
     private static String parseAlarm(ByteString key) throws IOException {
         ProtoMessage alarm = new ProtoMessage(key);
-        long type = alarm.number(2);
+        long type = alarm.varint(2);
         String name = type == 1 ? "NOSPACE" : type == 2 ? "CORRUPT" : "alarm " + type;
-        return name + " on member " + Long.toHexString(alarm.number(1));
+        return name + " on member " + Long.toHexString(alarm.varint(1));
     }
 
     private static OptionalLong parseLong(@Nullable ByteString value) {

@@ -42,9 +42,9 @@ public sealed interface WalRecord {
         }
         ProtoMessage message = new ProtoMessage(data);
         return switch (type) {
-            case 1 -> new Metadata(message.number(1), message.number(2));
-            case 3 -> new HardState(message.number(1), message.number(2), message.number(3));
-            case 5 -> new Snapshot(message.number(1), message.number(2));
+            case 1 -> new Metadata(message.varint(1), message.varint(2));
+            case 3 -> new HardState(message.varint(1), message.varint(2), message.varint(3));
+            case 5 -> new Snapshot(message.varint(1), message.varint(2));
             default -> throw new InvalidProtocolBufferException("unknown record type " + type);
         };
     }

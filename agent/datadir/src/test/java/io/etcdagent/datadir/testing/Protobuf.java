@@ -16,15 +16,15 @@ public final class Protobuf {
         return result.toByteArray();
     }
 
-    public static byte[] number(int field, long value) {
-        return message(varint(field << 3), varint(value));
+    public static byte[] varint(int field, long value) {
+        return message(encodeVarint(field << 3), encodeVarint(value));
     }
 
     public static byte[] bytes(int field, byte[] value) {
-        return message(varint((field << 3) | 2), varint(value.length), value);
+        return message(encodeVarint((field << 3) | 2), encodeVarint(value.length), value);
     }
 
-    private static byte[] varint(long value) {
+    private static byte[] encodeVarint(long value) {
         byte[] bytes = new byte[CodedOutputStream.computeUInt64SizeNoTag(value)];
         for (int i = 0; i < bytes.length; i++) {
             bytes[i] = (byte) (((value >>> (7 * i)) & 0x7f) | (i < bytes.length - 1 ? 0x80 : 0));

@@ -2,7 +2,7 @@ package io.etcdagent.datadir.testing;
 
 import static io.etcdagent.datadir.testing.Protobuf.bytes;
 import static io.etcdagent.datadir.testing.Protobuf.message;
-import static io.etcdagent.datadir.testing.Protobuf.number;
+import static io.etcdagent.datadir.testing.Protobuf.varint;
 
 import io.etcdagent.datadir.testing.BoltFileWriter.Entry;
 import java.nio.ByteBuffer;
@@ -44,11 +44,11 @@ public final class StoreWriter {
         states.put(key, state);
         byte[] message = message(
                 bytes(1, key.getBytes(StandardCharsets.ISO_8859_1)),
-                number(2, state.createRevision()),
-                number(3, revision),
-                number(4, state.version()),
+                varint(2, state.createRevision()),
+                varint(3, revision),
+                varint(4, state.version()),
                 bytes(5, value),
-                lease == 0 ? new byte[0] : number(6, lease));
+                lease == 0 ? new byte[0] : varint(6, lease));
         changes.add(Entry.of(revisionKey(revision, ""), message));
         return this;
     }
@@ -68,7 +68,7 @@ public final class StoreWriter {
     }
 
     public StoreWriter lease(long id, long ttl) {
-        leases.add(Entry.of(ByteBuffer.allocate(8).putLong(id).array(), message(number(1, id), number(2, ttl))));
+        leases.add(Entry.of(ByteBuffer.allocate(8).putLong(id).array(), message(varint(1, id), varint(2, ttl))));
         return this;
     }
 

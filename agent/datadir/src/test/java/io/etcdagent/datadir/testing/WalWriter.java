@@ -2,7 +2,7 @@ package io.etcdagent.datadir.testing;
 
 import static io.etcdagent.datadir.testing.Protobuf.bytes;
 import static io.etcdagent.datadir.testing.Protobuf.message;
-import static io.etcdagent.datadir.testing.Protobuf.number;
+import static io.etcdagent.datadir.testing.Protobuf.varint;
 
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalReader;
@@ -63,7 +63,7 @@ public final class WalWriter {
         segment = new ByteArrayOutputStream();
         boundaries.clear();
         writeRecord(CHECKSUM, new byte[0], false);
-        writeRecord(METADATA, message(number(1, member), number(2, cluster)), true);
+        writeRecord(METADATA, message(varint(1, member), varint(2, cluster)), true);
     }
 
     /** Rotates to the next segment. */
@@ -91,7 +91,7 @@ public final class WalWriter {
     }
 
     public WalWriter entry(long entryIndex, long term, byte[] data) {
-        return raw(ENTRY, message(number(1, 0), number(2, term), number(3, entryIndex), bytes(4, data)));
+        return raw(ENTRY, message(varint(1, 0), varint(2, term), varint(3, entryIndex), bytes(4, data)));
     }
 
     public WalWriter put(long entryIndex, long term, String key) {
@@ -103,7 +103,7 @@ public final class WalWriter {
                 entryIndex,
                 term,
                 message(
-                        number(1, entryIndex),
+                        varint(1, entryIndex),
                         bytes(
                                 4,
                                 message(
@@ -114,8 +114,8 @@ public final class WalWriter {
     /** Adds a raftpb.ConfChange. Type 0 adds a member, 1 removes it, 2 updates it, and 3 adds a learner. */
     public WalWriter confChange(long entryIndex, long term, int type, long member, String json) {
         byte[] change = message(
-                number(1, 1), number(2, type), number(3, member), bytes(4, json.getBytes(StandardCharsets.UTF_8)));
-        return raw(ENTRY, message(number(1, 1), number(2, term), number(3, entryIndex), bytes(4, change)));
+                varint(1, 1), varint(2, type), varint(3, member), bytes(4, json.getBytes(StandardCharsets.UTF_8)));
+        return raw(ENTRY, message(varint(1, 1), varint(2, term), varint(3, entryIndex), bytes(4, change)));
     }
 
     /**
@@ -125,7 +125,7 @@ public final class WalWriter {
      */
     public WalWriter v2Attributes(long entryIndex, long term, long member, String json, boolean wrapped) {
         byte[] request = message(
-                number(1, entryIndex),
+                varint(1, entryIndex),
                 bytes(2, "PUT".getBytes(StandardCharsets.UTF_8)),
                 bytes(3, ("/0/members/" + Long.toHexString(member) + "/attributes").getBytes(StandardCharsets.UTF_8)),
                 bytes(4, json.getBytes(StandardCharsets.UTF_8)));
@@ -133,11 +133,11 @@ public final class WalWriter {
     }
 
     public WalWriter state(long term, long vote, long commit) {
-        return raw(STATE, message(number(1, term), number(2, vote), number(3, commit)));
+        return raw(STATE, message(varint(1, term), varint(2, vote), varint(3, commit)));
     }
 
     public WalWriter snapshot(long snapshotIndex, long term) {
-        return raw(SNAPSHOT, message(number(1, snapshotIndex), number(2, term)));
+        return raw(SNAPSHOT, message(varint(1, snapshotIndex), varint(2, term)));
     }
 
     /**
@@ -146,10 +146,10 @@ public final class WalWriter {
      */
     public static byte[] snapshotFile(long snapshotIndex, long term) {
         byte[] content =
-                message(bytes(1, new byte[20_000]), bytes(2, message(number(2, snapshotIndex), number(3, term))));
+                message(bytes(1, new byte[20_000]), bytes(2, message(varint(2, snapshotIndex), varint(3, term))));
         CRC32C crc = new CRC32C();
         crc.update(content);
-        return message(number(1, crc.getValue()), bytes(2, content));
+        return message(varint(1, crc.getValue()), bytes(2, content));
     }
 
     /** Adds an arbitrary record with a valid checksum. */
@@ -161,7 +161,7 @@ public final class WalWriter {
     private void writeRecord(int type, byte[] data, boolean withData) {
         boundaries.add(segment.size());
         digest.update(data);
-        byte[] body = message(number(1, type), number(2, digest.getValue()), withData ? bytes(3, data) : new byte[0]);
+        byte[] body = message(varint(1, type), varint(2, digest.getValue()), withData ? bytes(3, data) : new byte[0]);
         int pad = (8 - body.length % 8) % 8;
         long length = body.length | (pad == 0 ? 0 : (0x80L | pad) << 56);
         segment.writeBytes(ByteBuffer.allocate(8)

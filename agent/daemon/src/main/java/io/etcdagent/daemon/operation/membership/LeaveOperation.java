@@ -164,7 +164,7 @@ final class LeaveOperation extends MembershipOperation {
     }
 
     /**
-     * Deletes the disruption record early, so that a problem on a host that is no longer a member blocks no restart.
+     * Deletes the disruption record early, so that a problem on the former member cannot block restarts.
      */
     private void releaseCluster() {
         try {
