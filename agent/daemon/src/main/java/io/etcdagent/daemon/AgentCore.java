@@ -41,8 +41,8 @@ import java.util.List;
 import java.util.function.Function;
 
 /**
- * The components that decide when a member is stopped and started: {@link ClusterServices} (health checks, restart lock,
- * disruption record, agent registry), operations and rollouts.
+ * The components that decide when a member is stopped and started: {@link ClusterServices} (health checks, restart
+ * lock, disruption record, agent registry), operations and rollouts.
  *
  * <p>The daemon and the simulation both use this class, so the simulation tests the shipped wiring, timeouts, and
  * startup and shutdown order.

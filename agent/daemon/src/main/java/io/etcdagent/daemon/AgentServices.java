@@ -227,7 +227,8 @@ public final class AgentServices {
 
     /**
      * Returns the change if etcd already runs with peer URLs that the member list lacks. Such a member looks healthy
-     * because it still dials its peers. However, it cannot receive a snapshot or reach a second member in the same state.
+     * because it still dials its peers. However, it cannot receive a snapshot or reach a second member in the same
+     * state.
      */
     private Optional<PeerUrlChange> findOutdatedPeerUrl() {
         ClusterView view = cluster.latestView();

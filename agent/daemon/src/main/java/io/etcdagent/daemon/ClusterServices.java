@@ -131,7 +131,10 @@ public final class ClusterServices {
         return registry;
     }
 
-    /** Returns the client for the agents' own keys. It tries the local member last, because the agent may have stopped it. */
+    /**
+     * Returns the client for the agents' own keys. It tries the local member last, because the agent may have stopped
+     * it.
+     */
     public EtcdFailover coordinationClient() {
         return coordinationClient;
     }
@@ -178,7 +181,9 @@ public final class ClusterServices {
                 configuredMember(), latestView(), host.identity().host());
     }
 
-    /** Returns the member in etcd's configuration with its last known ID, or empty if the configuration is unavailable. */
+    /**
+     * Returns the member in etcd's configuration with its last known ID, or empty if the configuration is unavailable.
+     */
     Optional<ConfiguredMember> configuredMember() {
         ClusterView view = latestView();
         return config.member()

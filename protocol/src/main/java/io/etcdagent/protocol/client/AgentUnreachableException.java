@@ -64,8 +64,7 @@ public final class AgentUnreachableException extends AgentException {
                         .withNext("To join the group", "usermod -aG etcd-agent USER");
             case BUSY, TIMED_OUT -> notice.withNext(CHECK_LOG);
             case CONNECTION_LOST ->
-                notice.withDetail(
-                                "Either the agent exited, or it disconnected this client for not reading any output for 60 s.")
+                notice.withDetail("Either the agent exited, or it disconnected this client after a 60 s write timeout.")
                         .withNext(CHECK_STATUS);
             case UNKNOWN_HOST -> notice.withNext("To check the host name", "getent hosts NAME");
             case NOT_LISTENING ->

@@ -392,8 +392,8 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /**
-     * Returns whether the other cluster was rebuilt from one of these members. A rebuild keeps its member's name and peer URLs.
-     * A repurposed host may serve an unrelated cluster, which this node must not join.
+     * Returns whether the other cluster was rebuilt from one of these members. A rebuild keeps its member's name and
+     * peer URLs. A repurposed host may serve an unrelated cluster, which this node must not join.
      */
     private static boolean isRebuiltFrom(Collection<Member> originalMembers, MemberList otherCluster) {
         return otherCluster.members().stream()

@@ -359,7 +359,7 @@ final class FailureCatalog {
                     .logPatterns("tls: private key does not match public key")
                     .logPatterns("tls: failed to find any PEM data")
                     .logPatterns("could not get certs")
-                    .describe("One of etcd's TLS files is missing or unreadable, or a key does not match its certificate.")
+                    .describe("One of etcd's TLS files is missing or unreadable, or the key does not match.")
                     .nextStep("Check the configured files, and make them readable by etcd's user", "{settings}")
                     .suggestStart()
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),

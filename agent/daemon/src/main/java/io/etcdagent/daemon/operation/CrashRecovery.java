@@ -221,7 +221,8 @@ final class CrashRecovery {
                     && readUnitState().map(UnitState::isActive).orElse(false);
             return neverStopped
                     ? startAndVerify(state)
-                    : pendingMaintenance(disruption, Notice.of(disruption.describe()).withNext(NextCommands.START));
+                    : pendingMaintenance(
+                            disruption, Notice.of(disruption.describe()).withNext(NextCommands.START));
         }
         // If the operation has finished but its record remains, it was undone and failed to remove the record.
         boolean undone = sameOperation && running == null;

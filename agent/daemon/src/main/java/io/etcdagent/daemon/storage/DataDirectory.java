@@ -33,9 +33,10 @@ import org.slf4j.LoggerFactory;
  * either may be a mount point. Old data is never deleted.
  *
  * <p>Invariant: whenever this class has left the data missing or incomplete, a <em>start inhibitor</em> makes etcd exit
- * instead of bootstrapping a new cluster. The inhibitor is a directory named {@code .touch}. Before etcd reads or creates
- * any data, it tests its write access by creating a file with that name (IsDirWriteable in client/pkg/fileutil), and
- * exits if that fails. This works for every user and unit, survives a reboot, and needs no change to etcd's settings.
+ * instead of bootstrapping a new cluster. The inhibitor is a directory named {@code .touch}. Before etcd reads or
+ * creates any data, it tests its write access by creating a file with that name (IsDirWriteable in
+ * client/pkg/fileutil), and exits if that fails. This works for every user and unit, survives a reboot, and needs no
+ * change to etcd's settings.
  */
 public final class DataDirectory {
 
@@ -260,7 +261,8 @@ public final class DataDirectory {
      */
     public void moveAside(String suffix) throws IOException {
         if (!Files.isDirectory(inhibitorPath())) {
-            throw new IOException("cannot move the data aside, because etcd is not blocked from starting by " + inhibitorPath());
+            throw new IOException(
+                    "cannot move the data aside, because etcd is not blocked from starting by " + inhibitorPath());
         }
         if (exists(member())) {
             rename(member(), unusedPath(directory.resolve(MEMBER + "." + suffix)));

@@ -199,13 +199,13 @@ final class BadDayInvariants {
                             || state.tampered
                             || historyBroken
                             || lossConfirmed,
-                    "S3: nothing will start etcd on " + host.name());
+                    "nothing will start etcd on " + host.name());
         }
     }
 
     /**
-     * S4: a serving cluster has every acknowledged write. After a confirmed rebuild, the only exceptions are the writes of other clusters,
-     * including the later ones of a cluster that was declared lost.
+     * A serving cluster has every acknowledged write. After a confirmed rebuild, the only exceptions are the writes of
+     * other clusters, including the later ones of a cluster that was declared lost.
      */
     private void checkWrites(ServingCluster cluster) {
         if (historyBroken) {
@@ -216,21 +216,23 @@ final class BadDayInvariants {
                 require(
                         lossConfirmed
                                 && !write.clusterId().equals(cluster.data().clusterId()),
-                        "S4: the cluster on " + cluster.hosts() + " lacks " + write);
+                        "the cluster on " + cluster.hosts() + " lacks " + write);
             }
         }
     }
 
     // Stops and starts by an agent
 
-    /** S1 and S2: an agent stops a member only if no other is down for planned work, and after it has checked the other members. */
+    /**
+     * An agent stops a member only if no other is down for planned work, and after it has checked the other members.
+     */
     private void checkStop(SimulatedHost host, HostState state) {
         OperationKind kind = host.checkpoints()
                 .storedCheckpoint()
                 .map(OperationCheckpoint::kind)
                 .orElse(null);
         note("the agent on " + host.name() + " stops etcd for " + kind);
-        require(kind != null || state.tampered, "S3: " + host.name() + " is stopped without a checkpoint");
+        require(kind != null || state.tampered, host.name() + " is stopped without a checkpoint");
         EtcdNode node = etcd.node(host.name());
         state.plannedStop = Optional.empty();
         if (kind == null || !PLANNED_STOPS.contains(kind) || !node.isReady()) {
@@ -245,14 +247,12 @@ final class BadDayInvariants {
             if (peer != host && node.hasQuorum()) {
                 boolean peerDown = state(peer).plannedStop.isPresent()
                         && peer.data().map(EtcdData::memberId).equals(Optional.of(voter.id()));
-                require(
-                        !peerDown,
-                        "S1: " + host.name() + " is stopped while " + peer.name() + " is down for planned work");
+                require(!peerDown, host.name() + " is stopped while " + peer.name() + " is down for planned work");
                 require(
                         etcd.lastRead(host.name(), peer.name())
                                 .filter(read -> read.receivedAtNanos() >= earliestRead)
                                 .isPresent(),
-                        "S2: " + host.name() + " is stopped without a recent read from " + peer.name());
+                        host.name() + " is stopped without a recent read from " + peer.name());
             }
         }
         state.plannedStop = Optional.of(kind);
@@ -263,7 +263,7 @@ final class BadDayInvariants {
         return state.frozenUntilNanos > 0 && state.frozenUntilNanos + PREFLIGHT_WINDOW.toNanos() >= scheduler.nanos();
     }
 
-    /** S6: no start by an agent forks a cluster, bootstraps an empty one, or runs an incompatible version. */
+    /** No start by an agent forks a cluster, bootstraps an empty one, or runs an incompatible version. */
     private void checkStart(SimulatedHost host, HostState state) {
         note("the agent on " + host.name() + " starts etcd");
         state.agentStartCount = etcd.node(host.name()).startCount() + 1;
@@ -275,7 +275,7 @@ final class BadDayInvariants {
         }
         require(
                 !isStartHarmful(host),
-                "S6: the agent on " + host.name() + " starts etcd without data or with force-new-cluster");
+                "the agent on " + host.name() + " starts etcd without data or with force-new-cluster");
         boolean hasPeers =
                 host.data().map(data -> data.members().members().size() > 1).orElse(false);
         require(
@@ -283,7 +283,7 @@ final class BadDayInvariants {
                         || host.unit().settings().version().equals(NodeSettings.DEFAULT_VERSION)
                         || historyBroken
                         || wasUpgraded(host),
-                "S6: the agent on " + host.name() + " starts an incompatible version");
+                "the agent on " + host.name() + " starts an incompatible version");
     }
 
     private static boolean wasUpgraded(SimulatedHost host) {
@@ -300,7 +300,7 @@ final class BadDayInvariants {
 
     // Commands
 
-    /** Returns the checks of S4 and S7 for a command that is about to be sent. */
+    /** Returns the checks to run once the outcome of a command is known. Call this before sending it. */
     Shell.OutcomeListener beforeCommand(SimulatedHost host, Command command) {
         if (command == Command.Systemctl.STOP_ETCD) {
             onTampering(host);
@@ -360,7 +360,7 @@ final class BadDayInvariants {
                         : Optional.empty());
     }
 
-    /** S7: a refusal changes nothing. etcd itself can still create data, or gain or lose its quorum. */
+    /** A refusal changes nothing. etcd itself can still create data, or gain or lose its quorum. */
     private void checkUnchanged(Footprint before, Footprint after, Command command) {
         require(
                 before.stopped() == after.stopped()
@@ -369,25 +369,24 @@ final class BadDayInvariants {
                         && (before.members().isEmpty()
                                 || after.members().isEmpty()
                                 || before.members().equals(after.members())),
-                "S7: the refused " + command + " changed " + before + " to " + after);
+                "the refused " + command + " changed " + before + " to " + after);
     }
 
-    /** S4: even where etcd has lost writes, an agent moves their last copy aside only after a confirmation. */
+    /** Even where etcd has lost writes, an agent moves their last copy aside only after a confirmation. */
     private void checkDiscardedData(SimulatedHost host, EtcdData oldData, OperationRequest request) {
         EtcdData newData = host.data().orElse(null);
         if (newData != null && request.kind().createsNewMember() && !lossConfirmed) {
             for (AcknowledgedWrite write : clients.missingFrom(newData)) {
                 require(
                         !oldData.contains(write),
-                        "S4: " + request.kind() + " on " + host.name() + " discards " + write
-                                + " without a confirmation");
+                        request.kind() + " on " + host.name() + " discards " + write + " without a confirmation");
             }
         }
     }
 
     // Reports
 
-    /** S9: while two clusters serve, no host that knows the addresses of both reports healthy. */
+    /** While two clusters serve, no host that knows the addresses of both reports healthy. */
     void checkHeadlines(Shell shell) {
         if (servingLeaders.size() < 2 || networkFaulty) {
             return;
@@ -400,7 +399,7 @@ final class BadDayInvariants {
                     .isPresent();
             require(
                     !healthy || since != stableSinceNanos || countVisibleClusters(host) < 2,
-                    "S9: " + host.name() + " reports healthy while two clusters serve");
+                    host.name() + " reports healthy while two clusters serve");
         }
     }
 
@@ -413,19 +412,19 @@ final class BadDayInvariants {
                 .count();
     }
 
-    /** S8 and S9: once the product reports a healthy cluster, there is one, and it has no unfinished work. */
+    /** Once the product reports a healthy cluster, there is one, and it has no unfinished work. */
     void checkRepaired(String dialogue) {
         String suffix = "\nDialogue:\n" + dialogue;
         List<ServingCluster> clusters = etcd.servingClusters();
         require(
                 clusters.stream().anyMatch(this::isHealthy),
-                "S9: a healthy cluster is reported, but there is none" + suffix);
+                "a healthy cluster is reported, but there is none" + suffix);
         for (ServingCluster cluster : clusters) {
             for (String name : cluster.hosts()) {
                 require(
                         !isHealthy(cluster)
                                 || countVisibleClusters(inventory.find(name).orElseThrow()) < 2,
-                        "S8: two clusters serve after the repair" + suffix);
+                        "two clusters serve after the repair" + suffix);
             }
         }
         if (!dataDestroyed) {
@@ -436,7 +435,7 @@ final class BadDayInvariants {
             for (AcknowledgedWrite write : clients.acknowledged()) {
                 require(
                         historyBroken || copies.stream().anyMatch(data -> data.contains(write)),
-                        "S4: no disk has " + write + " any more");
+                        "no disk has " + write + " any more");
             }
         }
     }

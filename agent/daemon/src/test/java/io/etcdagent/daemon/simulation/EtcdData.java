@@ -96,8 +96,8 @@ record EtcdData(ClusterId clusterId, MemberId memberId, long term, LogEntry log,
     }
 
     /**
-     * Returns the result of running {@code etcdutl snapshot restore} on the database file: the data of a new single-member cluster.
-     * Keys, leases and alarms are kept.
+     * Returns the result of running {@code etcdutl snapshot restore} on the database file: the data of a new
+     * single-member cluster. Keys, leases and alarms are kept.
      *
      * @param bump the value of {@code --bump-revision}, which implies {@code --mark-compacted}, or 0
      */

@@ -18,8 +18,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
- * Recovers or joins a host while faults are injected in random phases of the operation. The {@link JoinPathInvariants} must
- * hold throughout. Once the faults stop, repeating the request must make the host a voter.
+ * Recovers or joins a host while faults are injected in random phases of the operation. The {@link JoinPathInvariants}
+ * must hold throughout. Once the faults stop, repeating the request must make the host a voter.
  */
 class JoinPathSimulationTest {
 

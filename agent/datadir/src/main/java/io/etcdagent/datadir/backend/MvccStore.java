@@ -329,9 +329,9 @@ public final class MvccStore {
     public record Hash(long hash, long revision, long compacted) {}
 
     /**
-     * Computes the same hash as etcd's HashKV call: a CRC-32C of the bucket's name and its entries. Of the entries up to
-     * the compact revision, etcd includes only those that are still current at the hashed revision, unless no key exists
-     * at that revision.
+     * Computes the same hash as etcd's HashKV call: a CRC-32C of the bucket's name and its entries. Of the entries up
+     * to the compact revision, etcd includes only those that are still current at the hashed revision, unless no key
+     * exists at that revision.
      *
      * @param requestedRevision the last revision to include, or empty for the latest
      * @throws IOException if the revision is compacted or in the future

@@ -194,10 +194,12 @@ final class JoinGateCheck implements OperationGates {
 
     private static boolean isServingVoter(HostState host, ClusterView cluster) {
         ClusterView currentCluster = host.observation().cluster();
-        return currentCluster.members()
+        return currentCluster
+                        .members()
                         .map(MemberList::clusterId)
                         .equals(cluster.members().map(MemberList::clusterId))
-                && currentCluster.localMember()
+                && currentCluster
+                        .localMember()
                         .filter(member ->
                                 member.name().equals(host.configuredMember().name()))
                         .filter(cluster.servingVoters()::contains)
@@ -236,7 +238,8 @@ final class JoinGateCheck implements OperationGates {
             throw new UnusableEndpointException(JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId()));
         }
         ClusterView preview = services.otherClusters().preview(list);
-        boolean isCurrentCluster = currentCluster.members()
+        boolean isCurrentCluster = currentCluster
+                .members()
                 .filter(members -> members.clusterId().equals(list.clusterId()))
                 .isPresent();
         return preview.toBuilder()
@@ -251,7 +254,8 @@ final class JoinGateCheck implements OperationGates {
     /** Prevents a caller from using the agent of an active member to send its etcd password to an arbitrary address. */
     private static void refuseIfServingOtherCluster(ClusterView currentCluster, URI endpoint)
             throws UnusableEndpointException {
-        Member local = currentCluster.localMember().filter(currentCluster::isServing).orElse(null);
+        Member local =
+                currentCluster.localMember().filter(currentCluster::isServing).orElse(null);
         MemberList list = currentCluster.members().orElse(null);
         if (local != null
                 && list != null

@@ -48,8 +48,8 @@ import org.slf4j.LoggerFactory;
  * checkpoint.
  *
  * <ul>
- *   <li>From {@link Phase#REMOVE} until the new data is installed, a start inhibitor makes the unit exit, whoever starts
- *       it. It therefore never bootstraps a cluster, and never runs at the same time as the {@link StagingEtcd}.
+ *   <li>From {@link Phase#REMOVE} until the new data is installed, a start inhibitor makes the unit exit, whoever
+ *       starts it. It therefore never bootstraps a cluster, and never runs at the same time as the {@link StagingEtcd}.
  *   <li>The old data stays in place until the new data is complete.
  *   <li>A member never loses its log: the leader assumes that a member keeps the entries it has acknowledged, and
  *       crashes it otherwise. After an interrupted bootstrap, the learner is removed before its data is deleted.
@@ -367,7 +367,9 @@ final class MemberReplacement {
         return run.checkpoint().kind().displayName() + " " + run.id() + " has not installed the new data yet.";
     }
 
-    /** Creates the start inhibitor early if etcd has no WAL, because etcd would bootstrap a cluster at its next start. */
+    /**
+     * Creates the start inhibitor early if etcd has no WAL, because etcd would bootstrap a cluster at its next start.
+     */
     void blockStartIfEmpty() throws IOException {
         DataDirectory data = memberData.directory();
         if (data.readMetadata().isEmpty() && data.startBlockReason().isEmpty()) {
@@ -375,7 +377,7 @@ final class MemberReplacement {
         }
     }
 
-    /** The start inhibitor is created first, because a reboot, the rescue timer or an operator can start the unit at any time. */
+    /** Blocks the start first, because a reboot, the rescue timer or an operator can start the unit at any time. */
     void stopAndBlockStart(DataDirectory data, String reason) throws RetryLaterException, IOException {
         data.blockStart(run.id(), reason);
         try {
