@@ -394,7 +394,7 @@ final class BadDay {
                 operator.repair();
             }
         } catch (DeadEndException e) {
-            throw invariants.violation(e.getMessage());
+            throw invariants.violation("the repair failed: " + e.getMessage());
         }
         invariants.checkRepaired(operator.dialogue());
         statistics.record(operator.changes() == 0 ? "end: healthy without a command" : "end: healthy after the advice");

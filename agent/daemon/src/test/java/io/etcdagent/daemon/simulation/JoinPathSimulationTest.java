@@ -161,7 +161,7 @@ class JoinPathSimulationTest {
             }
         }
 
-        /** Checks the start barrier at every step of the installation, and cuts the power once it is complete. */
+        /** Checks the start inhibitor at every step of the installation, and cuts the power once it is complete. */
         private void cutPowerAfterInstallation() {
             scheduler.addInvariant(
                     "the start is blocked from the removal until the new data is installed",
@@ -176,7 +176,7 @@ class JoinPathSimulationTest {
             return host.data().filter(data -> !data.memberId().equals(lastId)).isPresent();
         }
 
-        /** Returns false if the operation ends first. The staging etcd runs so briefly that it must be aimed at. */
+        /** Returns false if the operation ends first. A random delay would miss the short-lived staging etcd. */
         private boolean awaitMomentIn(Phase phase) {
             if (phase == Phase.BOOTSTRAP) {
                 EtcdNode.Phase target =

@@ -329,7 +329,7 @@ class SafetyRulesTest {
                             "advanceDurably(Phase.BOOTSTRAP,",
                             "advanceDurably(Phase.MOVE_ASIDE,")),
             new Rule(
-                    "the start barrier is removed after the new data is in place",
+                    "the start inhibitor is removed after the new data is in place",
                     Simulation.INSTALLATION,
                     new Mutation(
                             "storage/DataDirectory",
@@ -406,7 +406,7 @@ class SafetyRulesTest {
             new Rule(
                     "an undone rebuild does not start a member that was down",
                     Simulation.RETURNING_QUORUM,
-                    new Mutation("operation/replace/ReplacementProcedure", "&& !run.wasKeptDown()", "")),
+                    new Mutation("operation/replace/ReplacementProcedure", "&& !run.mustStayStopped()", "")),
             new Rule(
                     "a rebuild bumps the revision",
                     Simulation.UNNOTICED_LAG,
