@@ -89,12 +89,15 @@ public final class NospaceGates {
         return alarm.kind().equals("NOSPACE");
     }
 
-    /** A member does not respond while it is being defragmented, so all others must be healthy. */
+    /**
+     * A member does not respond while it is being defragmented, so all others must be serving. A rollback does not fail
+     * this gate: no member is stopped, and accepting the rollback is a write, which the alarm blocks.
+     */
     private static GateResult allMembersHealthy(ClusterView cluster) {
         List<String> problems = new ArrayList<>();
         List<NextStep> steps = new ArrayList<>(List.of(CHECK_HEALTH));
         for (Member member : cluster.members().orElseThrow().members()) {
-            cluster.unhealthyReason(member).ifPresent(problems::add);
+            cluster.unavailableReason(member).ifPresent(problems::add);
             if (!cluster.isListStale() && cluster.liveness(member) != Liveness.ALIVE) {
                 // The alarm blocks the recovery of that member, so only its removal breaks the deadlock.
                 steps.add(new NextStep(
@@ -106,7 +109,7 @@ public final class NospaceGates {
         if (cluster.isListStale()) {
             problems.add("The member list is not confirmed by a quorum");
         }
-        return problems.isEmpty() ? pass("All members are healthy.") : fail(joinSentences(problems), steps);
+        return problems.isEmpty() ? pass("All members are serving.") : fail(joinSentences(problems), steps);
     }
 
     /** An operation waiting for the lock would proceed as soon as the alarm is cleared. */

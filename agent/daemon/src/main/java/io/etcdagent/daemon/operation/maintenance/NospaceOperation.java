@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation.maintenance;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.EtcdConnection;
@@ -179,7 +180,16 @@ final class NospaceOperation extends Operation {
         return Gate.failed(NospaceGates.check(new NospaceGates.NospaceContext(
                 cluster,
                 cluster.servingVoters().isEmpty() ? Optional.empty() : lockQueue(),
-                stopGates.recordState(cluster, disruption -> false))));
+                stopGates.recordState(cluster, disruption -> isOfRemovedMember(disruption, cluster)))));
+    }
+
+    /**
+     * A removed member cannot affect the quorum, and its host cannot rejoin until the alarm is cleared. The record of a
+     * replacement also covers the new member, so it still applies.
+     */
+    private static boolean isOfRemovedMember(Disruption disruption, ClusterView cluster) {
+        return !disruption.kind().createsNewMember()
+                && cluster.confirmsAbsenceOf(MemberId.parse(disruption.memberId()));
     }
 
     private Optional<List<String>> lockQueue() {
