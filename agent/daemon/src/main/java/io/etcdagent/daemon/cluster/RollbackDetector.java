@@ -541,7 +541,7 @@ public final class RollbackDetector implements AutoCloseable {
                 save();
             }
         });
-        return view.toBuilder().dataLoss(losses()).build();
+        return view.toBuilder().dataLoss(lossesIn(list.clusterId())).build();
     }
 
     /**

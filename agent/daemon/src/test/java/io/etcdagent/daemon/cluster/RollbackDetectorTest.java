@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.testing.Observations;
@@ -80,9 +81,24 @@ class RollbackDetectorTest {
         logStartup("B", 7, 10);
         evaluate(detector, "B", Observations.unreachable(1));
 
-        ClusterId current = Observations.voter(1, 100).status().orElseThrow().clusterId();
-        assertEquals(Set.of(LOCAL_ID), detector.lossesIn(current).members().keySet());
-        assertEquals(DataLoss.NONE, detector.lossesIn(new ClusterId(current.value() + 1)));
+        ClusterId rebuiltId = new ClusterId(1);
+        assertEquals(
+                Set.of(LOCAL_ID),
+                detector.lossesIn(ClusterFixture.CLUSTER_ID).members().keySet());
+        assertEquals(DataLoss.NONE, detector.lossesIn(rebuiltId));
+
+        MemberObservation survivor = Observations.voter(2, 10);
+        ClusterView rebuilt = ClusterView.builder()
+                .members(Optional.of(new MemberList(rebuiltId, List.of(survivor.member()))))
+                .observations(List.of(survivor.withStatus(ClusterFixture.of(2)
+                        .committed(10)
+                        .inCluster(2, rebuiltId)
+                        .cluster()
+                        .status(survivor.member().id())
+                        .orElseThrow())))
+                .build();
+        assertEquals(1, rebuilt.servingVoters().size());
+        assertEquals(DataLoss.NONE, detector.recheck(rebuilt).dataLoss());
     }
 
     /** An agent that starts while etcd is running must not compare later writes with the startup state. */
