@@ -73,8 +73,16 @@ public record ClusterView(
                 .joiningHost(joiningHost);
     }
 
-    /** Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID. */
-    public record OtherCluster(URI endpoint, MemberList members) {
+    /**
+     * Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID.
+     *
+     * @param hasKnownMember whether it has a member that the agent has seen in its own cluster, now or earlier
+     */
+    public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMember) {
+
+        public OtherCluster(URI endpoint, MemberList members) {
+            this(endpoint, members, false);
+        }
 
         public String describe() {
             return "cluster " + members.clusterId().hex() + " at " + endpoint;

@@ -206,11 +206,12 @@ public final class OtherClusters implements AutoCloseable {
                 }
                 // Throws if the member has no quorum, in which case it is not a live cluster.
                 list = fetchConfirmedList(url);
+                boolean hasKnownMember = isRebuiltFrom(knownMembers.values(), list);
                 boolean isOther = list.clusterId().equals(currentList.clusterId())
                         ? isFork(view, url, list)
-                        : peers.contains(url) || isEndpoint(view, url) || isRebuiltFrom(knownMembers.values(), list);
+                        : peers.contains(url) || isEndpoint(view, url) || hasKnownMember;
                 if (isOther) {
-                    others.add(new OtherCluster(url, list));
+                    others.add(new OtherCluster(url, list, hasKnownMember));
                 }
             } catch (EtcdException e) {
                 log.debug("No other cluster found at {}: {}", url, e.getMessage());
@@ -334,8 +335,9 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /**
-     * Returns the live cluster that was rebuilt from the view's cluster, provided that the view's cluster has no
-     * quorum.
+     * Returns the live cluster that has replaced the view's cluster, provided that the view's cluster has no quorum.
+     * It was rebuilt from that cluster, or it is the original cluster and the rebuilt one is being discarded. The two
+     * member lists need not overlap, because either cluster may have removed the other's members.
      */
     public static Optional<OtherCluster> findSuccessor(ClusterView view) {
         if (view.members().isEmpty() || !view.servingVoters().isEmpty()) {
@@ -344,7 +346,7 @@ public final class OtherClusters implements AutoCloseable {
         MemberList members = view.members().get();
         return view.otherClusters().stream()
                 .filter(otherCluster -> !otherCluster.members().clusterId().equals(members.clusterId())
-                        && isRebuiltFrom(members.members(), otherCluster.members()))
+                        && (otherCluster.hasKnownMember() || isRebuiltFrom(members.members(), otherCluster.members())))
                 .findFirst();
     }
 

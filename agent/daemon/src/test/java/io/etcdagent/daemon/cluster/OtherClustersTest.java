@@ -132,6 +132,38 @@ class OtherClustersTest {
     }
 
     @Test
+    void findSuccessor_liveClusterOfFormerMembers_isFoundOnlyWithoutQuorum() {
+        ClusterFixture fixture = ClusterFixture.of(3);
+        MemberList other = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(2, "m2", false)));
+        OtherClusters otherClusters = withMemberLists(fixture, url -> other);
+        otherClusters.scan();
+        fixture.removed(2).removed(3);
+        otherClusters.scan();
+        assertEquals(Optional.empty(), OtherClusters.findSuccessor(otherClusters.annotate(fixture.cluster())));
+
+        fixture.unreachable(1).listAge(Duration.ofMinutes(1));
+
+        assertEquals(
+                Optional.of(other),
+                OtherClusters.findSuccessor(otherClusters.annotate(fixture.cluster()))
+                        .map(OtherCluster::members));
+    }
+
+    @Test
+    void findSuccessor_unrelatedCluster_isEmpty() {
+        ClusterFixture fixture =
+                ClusterFixture.of(3).unreachable(1).unreachable(2).unreachable(3);
+        MemberList stray = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "default", false)));
+        OtherClusters otherClusters = withMemberLists(fixture, url -> stray);
+        otherClusters.scan();
+
+        ClusterView view = otherClusters.annotate(fixture.cluster());
+
+        assertFalse(view.otherClusters().isEmpty());
+        assertEquals(Optional.empty(), OtherClusters.findSuccessor(view));
+    }
+
+    @Test
     void annotate_strayClusterAtMemberUrl_detectsSplit() {
         ClusterFixture fixture = ClusterFixture.of(3).unreachable(2, Liveness.ALIVE);
         MemberList stray = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "default", false)));
