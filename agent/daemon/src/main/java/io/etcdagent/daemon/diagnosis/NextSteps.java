@@ -8,6 +8,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.NextStep.Scope;
@@ -110,7 +111,27 @@ final class NextSteps {
 
     /** Returns the steps that replace a local member with unusable data. */
     static List<NextStep> replace(Evidence evidence) {
-        return replace(evidence, RECOVER);
+        List<NextStep> steps = new ArrayList<>();
+        if (mayBootstrapOnRestart(evidence)) {
+            steps.add(new NextStep("Stop the restart loop, which could bootstrap an empty cluster", "{stop}"));
+        }
+        steps.addAll(replace(evidence, RECOVER));
+        return steps;
+    }
+
+    /**
+     * Returns whether systemd keeps restarting a member without data while no quorum is known. Only a running peer
+     * keeps such a member from bootstrapping, and a rebuild stops that peer.
+     */
+    private static boolean mayBootstrapOnRestart(Evidence evidence) {
+        boolean restartPending = !isRunning(evidence)
+                && evidence.observation()
+                        .unit()
+                        .map(unit -> unit.activeState() == ActiveState.ACTIVATING)
+                        .orElse(false);
+        return restartPending
+                && DiskEvidence.dataPresent(evidence).isUnmet()
+                && evidence.cluster().servingVoters().isEmpty();
     }
 
     static List<NextStep> replaceStrayMember(Evidence evidence) {

@@ -232,6 +232,23 @@ final class DiagnosisTest {
         assertTrue(cause.nextSteps().get(0).text().contains("findmnt --target /var/lib/etcd"));
     }
 
+    @Test
+    void diagnose_wipedMemberInRestartLoopWithoutQuorum_suggestsStop() {
+        String stop = "systemctl stop etcd.service";
+        for (Consumer<ClusterFixture> outage :
+                List.<Consumer<ClusterFixture>>of(DiagnosisTest::loseQuorum, ClusterFixture::noMemberList)) {
+            assertTrue(wipedMemberSteps(crashLooping(3, 1).cluster(outage)).contains(stop));
+            assertFalse(wipedMemberSteps(down(STOPPED_UNIT).cluster(outage)).contains(stop));
+        }
+        assertFalse(wipedMemberSteps(crashLooping(3, 1)).contains(stop));
+    }
+
+    private static String wipedMemberSteps(EvidenceFixture fixture) {
+        return steps(Diagnosis.of(fixture.disk(diskWithoutData(DirectoryState.EMPTY))
+                .withLog(BOOTSTRAPPED_LINE)
+                .evidence()));
+    }
+
     @ParameterizedTest
     @EnumSource(names = {"EMPTY", "MISSING", "NOT_EMPTY"})
     void diagnose_wipedMember_neverSuggestsStart(DirectoryState state) {
