@@ -21,6 +21,7 @@ import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.diagnosis.PreflightDiagnosis;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClientTls;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.replace.MemberData;
@@ -183,7 +184,10 @@ final class HostServices implements AgentCore.Extension {
 
     /** Describes the invalid values under the agents' prefix, with the commands that remove them. Does not block. */
     List<Notice> describeInvalidValues() {
-        return invalidValues.describe(EtcdctlCommand.of(cluster.latestView(), config.member()));
+        ClusterView view = cluster.latestView();
+        return invalidValues.describe(
+                EtcdctlCommand.of(view, config.member()),
+                rollbacks.essentialKeys(view.members().map(MemberList::members).orElse(List.of())));
     }
 
     AgentCore.DataAccess newDataAccess() {

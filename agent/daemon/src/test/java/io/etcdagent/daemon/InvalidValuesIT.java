@@ -26,6 +26,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -137,11 +138,29 @@ final class InvalidValuesIT {
     }
 
     @ParameterizedTest
-    @CsvSource({"high-water/, 500, 10000", "rollouts/, 90, 10001", "agents/, 20000, 1", "lock/restart/, 1000, 1"})
+    @CsvSource({"rollouts/, 110, 10001", "agents/, 20000, 1", "lock/restart/, 1000, 1"})
     void health_manyKeys_printsCommandThatRemovesThem(String prefix, int count, int valueBytes) {
         writer.fill(PREFIX + prefix, count, valueBytes);
 
         runAndAwaitHealthy(awaitCommand("del --prefix " + PREFIX + prefix));
+    }
+
+    @Test
+    void health_floodedHighWaterMarks_printsCommandThatKeepsMemberRecord() throws Exception {
+        String prefix = PREFIX + "high-water/";
+        String key = prefix + agent.client().health().members().get(0).id();
+        Etcdctl etcdctl = new Etcdctl(agent.endpoint());
+        Supplier<List<String>> creation = () -> etcdctl.run("get", key, "-w", "fields")
+                .lines()
+                .filter(line -> line.contains("CreateRevision"))
+                .toList();
+        List<String> before = Await.until("the mark is published", TIMEOUT, creation::get, lines -> !lines.isEmpty());
+        writer.put(prefix, "x").put(key + "\0", "x").put(prefix + "\u00ff", "x").flush();
+        writer.fill(prefix, 500, 10_000);
+
+        runAndAwaitHealthy(awaitCommand(prefix + "accepted"));
+
+        assertEquals(before, creation.get());
     }
 
     static Stream<Arguments> invalidDisruptions() {

@@ -292,22 +292,15 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
-     * Returns whether this node should have created a backup long ago. This depends on no value in etcd, so forged keys
+     * Returns whether this node should have created a backup long ago. This does not depend on the backup keys, so forging them
      * cannot stop the backups.
      */
     private boolean hasMissedTurns(Duration interval) {
         long nowNanos = time.nanos();
         long elapsedNanos = nowNanos - lastPollNanos;
         lastPollNanos = nowNanos;
-        ClusterView view = cluster.get();
-        int rank = rank(view, Optional.empty()).orElse(ALTERNATING_MEMBERS);
-        // The leader has no turn while a follower is a candidate, even if it ranks second.
-        boolean yieldsToFollower = rank > 0
-                && view.observations().stream()
-                        .anyMatch(observation -> observation.isLeader()
-                                && view.localId()
-                                        .equals(Optional.of(observation.member().id())));
-        if (rank >= ALTERNATING_MEMBERS || yieldsToFollower || blocker != null) {
+        int rank = turn(cluster.get()).orElse(ALTERNATING_MEMBERS);
+        if (rank >= ALTERNATING_MEMBERS || blocker != null) {
             scheduleWarning = null;
             return false;
         }
@@ -326,28 +319,57 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
-     * Returns the position of the local member among the backup candidates, or empty if it may lack data. Followers
-     * precede the leader, which has the highest load. The member that created the last backup follows the others, so
-     * that backups are spread across disks.
+     * Returns the position of the local member among the backup candidates, or empty if it may lack data. The member
+     * that created the last backup follows the others of its {@linkplain #priority priority}, so that backups are spread
+     * across disks.
      *
      * @param lastMemberId the hexadecimal ID of the member that created the last backup
      */
     static OptionalInt rank(ClusterView cluster, Optional<String> lastMemberId) {
+        return localPosition(cluster, candidates(cluster, lastMemberId).stream());
+    }
+
+    /** Returns the rank of the local member if it has a regular turn, which only the preferred candidates have. */
+    private static OptionalInt turn(ClusterView cluster) {
+        List<MemberObservation> candidates = candidates(cluster, Optional.empty());
+        return localPosition(
+                cluster,
+                candidates.stream()
+                        .filter(candidate -> priority(cluster, candidate) == priority(cluster, candidates.get(0))));
+    }
+
+    private static List<MemberObservation> candidates(ClusterView cluster, Optional<String> lastMemberId) {
         String lastId = lastMemberId.orElse(null);
-        List<MemberId> order = cluster.observations().stream()
+        return cluster.observations().stream()
                 .filter(observation -> !observation.member().learner()
                         && cluster.isServing(observation.member())
-                        && !cluster.rolledBackMembers()
-                                .containsKey(observation.member().id()))
-                .sorted(Comparator.comparing(MemberObservation::isLeader)
+                        && (cluster.dataLoss()
+                                        .claims()
+                                        .containsKey(observation.member().id())
+                                || !cluster.rolledBackMembers()
+                                        .containsKey(observation.member().id())))
+                .sorted(Comparator.comparingInt((MemberObservation observation) -> priority(cluster, observation))
                         .thenComparing(
                                 observation -> observation.member().id().hex().equals(lastId))
                         .thenComparing(observation -> observation.member().id()))
-                .map(MemberObservation::member)
-                .map(Member::id)
                 .toList();
-        int rank = cluster.localId().map(order::indexOf).orElse(-1);
-        return rank < 0 ? OptionalInt.empty() : OptionalInt.of(rank);
+    }
+
+    /**
+     * Returns a lower number for a better candidate. Followers precede the leader, which has the highest load. A member
+     * whose rollback is only claimed comes last, but is not excluded, so that forged claims cannot stop the backups.
+     */
+    private static int priority(ClusterView cluster, MemberObservation candidate) {
+        boolean claimed =
+                cluster.dataLoss().claims().containsKey(candidate.member().id());
+        return (claimed ? 2 : 0) + (candidate.isLeader() ? 1 : 0);
+    }
+
+    private static OptionalInt localPosition(ClusterView cluster, Stream<MemberObservation> candidates) {
+        List<MemberId> order =
+                candidates.map(MemberObservation::member).map(Member::id).toList();
+        int position = cluster.localId().map(order::indexOf).orElse(-1);
+        return position < 0 ? OptionalInt.empty() : OptionalInt.of(position);
     }
 
     /** Treats an invalid record as absent, so that a backup is due and replaces it. */
@@ -480,8 +502,10 @@ public final class Backups implements AutoCloseable {
         long startNanos = time.nanos();
         LocalNode localNode =
                 node.get().orElseThrow(() -> new SnapshotException("The local etcd has not responded yet."));
-        DataLoss loss = cluster.get().dataLoss();
-        if (loss.members().containsKey(localNode.member())) {
+        ClusterView view = cluster.get();
+        DataLoss loss = view.dataLoss();
+        if (loss.members().containsKey(localNode.member())
+                && rank(view, Optional.empty()).isEmpty()) {
             throw new SnapshotException(localNode.label() + " was rolled back and may lack acknowledged writes."
                     + " To save its data anyway, run: etcd-agentctl snapshot FILE");
         }

@@ -94,11 +94,13 @@ public record ClusterView(
      * has caught up responds like any other.
      *
      * @param members a description of each rollback, as a sentence that names the member and has no final period
+     * @param claims the rollbacks among {@code members} that this agent knows only from a record in etcd
      * @param cluster a description of the acknowledged writes that the cluster has lost, if any
      */
-    public record DataLoss(Map<MemberId, String> members, Optional<String> cluster) {
+    public record DataLoss(
+            Map<MemberId, String> members, Map<MemberId, RollbackDetector.Claim> claims, Optional<String> cluster) {
 
-        public static final DataLoss NONE = new DataLoss(Map.of(), Optional.empty());
+        public static final DataLoss NONE = new DataLoss(Map.of(), Map.of(), Optional.empty());
     }
 
     /**

@@ -26,6 +26,7 @@ import io.etcdagent.daemon.time.DedupLogger;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.NextStep;
@@ -46,7 +47,6 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -111,9 +111,6 @@ public final class RollbackDetector implements AutoCloseable {
 
     private static final String ACCEPTANCE_NAME = "accepted";
 
-    private static final ValueFormat<PersistedState> RECORD_FORMAT =
-            ValueFormat.lenient(PersistedState.class, PersistedState::validate);
-
     /**
      * A log position known to be durable. Neither the term nor the index can decrease, because committed entries are
      * never truncated (Raft, section 5.4), so marks are merged component-wise. Both numbers are unsigned.
@@ -156,6 +153,31 @@ public final class RollbackDetector implements AutoCloseable {
 
         private static long max(long a, long b) {
             return Long.compareUnsigned(a, b) >= 0 ? a : b;
+        }
+    }
+
+    /**
+     * A position that a member has reached according to a record in etcd, which any client may have written.
+     *
+     * @param key the key of the record
+     */
+    public record Claim(Mark mark, String key) {}
+
+    /**
+     * The positions that the members have reached.
+     *
+     * @param observed the mark of the local member, if this agent has observed one. It is available without a quorum
+     * @param published the marks in the agents' records
+     */
+    public record Marks(Map<MemberId, Mark> observed, Map<MemberId, Claim> published) {
+
+        public static final Marks NONE = new Marks(Map.of(), Map.of());
+
+        /** Returns the highest mark of each member, regardless of its source. */
+        public Map<MemberId, Mark> merged() {
+            Map<MemberId, Mark> merged = new HashMap<>(observed);
+            published.forEach((id, claim) -> merged.merge(id, claim.mark(), Mark::merge));
+            return merged;
         }
     }
 
@@ -269,18 +291,19 @@ public final class RollbackDetector implements AutoCloseable {
         private static final PersistedState EMPTY =
                 new PersistedState("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
 
-        private void validate(String name) throws FieldRules.InvalidFieldException {
+        private void validate(String name, Instant now) throws FieldRules.InvalidFieldException {
             require("clusterId", FieldRules.isHexId(clusterId));
             require("memberId", FieldRules.isHexId(name) && name.equals(memberId));
             require("invocationId", FieldRules.isLine(invocationId));
             require("localMark", FieldRules.isLine(localMark.observedAt()));
             require("rollbacks", rollbacks.stream().allMatch(Loss::isValid));
             require("lostWrites", lostWrites == null || lostWrites.isValid());
+            require("acceptance", acceptance == null || isValidGeneration(acceptance.generation(), now));
         }
     }
 
     /**
-     * The on-disk state that raft logs at startup, before contacting other members. etcd 3.3 to 3.6 log it at info
+     * The on-disk state that raft logs at startup, before contacting other members. etcd 3.3 to 3.7 log it at info
      * level with either logger (raft, {@code newRaft}):
      * <pre>newRaft 8211f1d0f64f3269 [peers: [], term: 5, commit: 1203, applied: 1000, lastindex: 1210, lastterm: 5]</pre>
      *
@@ -289,26 +312,33 @@ public final class RollbackDetector implements AutoCloseable {
      */
     record RaftStart(MemberId memberId, long lastTerm, long lastIndex) {
 
-        private static final Pattern LINE =
-                Pattern.compile("newRaft ([0-9a-f]{1,16}) \\[peers: \\[[0-9a-f,]*], term: \\d+,"
+        /** With the text logger of etcd 3.4, raft writes its own header. */
+        private static final Pattern LINE = Pattern.compile(
+                "(?:raft[\\d/]+ [\\d:]+ INFO: )?newRaft ([0-9a-f]{1,16}) \\[peers: \\[[0-9a-f,]*], term: \\d+,"
                         + " commit: \\d+, applied: \\d+, lastindex: (\\d{1,20}), lastterm: (\\d{1,20})]");
 
         private Mark toMark(String observedAt) {
             return new Mark(lastTerm, lastIndex, observedAt);
         }
 
-        /** Parses the last startup line. All lines must be from the same invocation. */
-        static Optional<RaftStart> findLast(List<String> lines) {
-            return lines.stream()
-                    .map(RaftStart::parse)
+        /**
+         * Parses the startup line among the last {@link #MAX_LOG_LINES} lines of one invocation. A client can forge whole
+         * lines of the text logger, but only after startup, so only the first match in a complete log is used.
+         */
+        static Optional<RaftStart> find(List<String> lines) {
+            if (lines.size() >= MAX_LOG_LINES) {
+                return Optional.empty();
+            }
+            return LogLine.dropContinuations(lines).stream()
+                    .map(line -> parse(LogLine.parse(line.replace('\t', ' '))))
                     .flatMap(Optional::stream)
-                    .reduce((older, newer) -> newer);
+                    .findFirst();
         }
 
-        private static Optional<RaftStart> parse(String line) {
-            Matcher matcher = LINE.matcher(line);
+        private static Optional<RaftStart> parse(LogLine line) {
+            Matcher matcher = LINE.matcher(line.message());
             try {
-                return matcher.find()
+                return matcher.matches()
                         ? Optional.of(new RaftStart(
                                 MemberId.parse(matcher.group(1)),
                                 Long.parseUnsignedLong(matcher.group(3)),
@@ -363,7 +393,10 @@ public final class RollbackDetector implements AutoCloseable {
     /** A snapshot of the guarded fields, for lock-free reads. */
     private volatile PersistedState state;
 
-    private volatile Map<MemberId, Mark> marks;
+    private volatile Marks marks;
+
+    /** The highest generation in the agents' records, as of the latest synchronization. */
+    private volatile long publishedGeneration;
 
     /** The latest invocation that {@link #recheckStartup} has checked. */
     private volatile @Nullable String recheckedInvocationId;
@@ -422,8 +455,15 @@ public final class RollbackDetector implements AutoCloseable {
         return keyPrefix + ACCEPTANCE_NAME;
     }
 
-    /** Returns the generation of the latest applied acceptance, or 0 if there is none. Thread-safe. */
-    public long acceptedGeneration() {
+    /**
+     * Returns the highest generation that this agent has applied or that a record claims, or 0 if there is none. An
+     * acceptance must exceed it to take effect on all agents and records. Thread-safe.
+     */
+    public long highestGeneration() {
+        return Math.max(acceptedGeneration(), publishedGeneration);
+    }
+
+    private long acceptedGeneration() {
         return generation(state);
     }
 
@@ -498,10 +538,17 @@ public final class RollbackDetector implements AutoCloseable {
         return acceptanceFormat(time.now()).tryRead(entry);
     }
 
+    private static boolean isValidGeneration(long generation, Instant now) {
+        return generation > 0 && generation <= now.plus(MAX_GENERATION_LEAD).toEpochMilli();
+    }
+
+    private static ValueFormat<PersistedState> recordFormat(Instant now) {
+        return ValueFormat.lenient(PersistedState.class, (value, name) -> value.validate(name, now));
+    }
+
     private static ValueFormat<Acceptance> acceptanceFormat(Instant now) {
-        long maxGeneration = now.plus(MAX_GENERATION_LEAD).toEpochMilli();
         return ValueFormat.strict(Acceptance.class, (value, name) -> {
-            require("generation", value.generation() > 0 && value.generation() <= maxGeneration);
+            require("generation", isValidGeneration(value.generation(), now));
             require("clusterId", FieldRules.isHexId(value.clusterId()));
             require("previousClusterId", FieldRules.isHexId(value.previousClusterId()));
             require("members", value.members().stream().allMatch(FieldRules::isHexId));
@@ -515,7 +562,7 @@ public final class RollbackDetector implements AutoCloseable {
         if (entry.key().equals(keyPrefix + ACCEPTANCE_NAME)) {
             acceptanceFormat(now).read(entry);
         } else {
-            RECORD_FORMAT.read(entry);
+            recordFormat(now).read(entry);
         }
     }
 
@@ -582,7 +629,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     private Optional<RaftStart> readRaftStart(String currentInvocation) {
         try {
-            return RaftStart.findLast(unit.invocationLog(currentInvocation, MAX_LOG_LINES));
+            return RaftStart.find(unit.invocationLog(currentInvocation, MAX_LOG_LINES));
         } catch (UnitException e) {
             log.debug("Cannot read the startup log of {}: {}", unit.name(), e.getMessage());
             return Optional.empty();
@@ -592,17 +639,21 @@ public final class RollbackDetector implements AutoCloseable {
     /** Returns the losses detected by any agent. Does not require a quorum. Thread-safe. */
     public DataLoss losses() {
         PersistedState current = state;
+        Map<MemberId, String> members = new HashMap<>();
+        Map<MemberId, Claim> claims = new HashMap<>();
+        for (Loss loss : current.rollbacks()) {
+            MemberId id = MemberId.parse(loss.memberId());
+            members.put(id, loss.describeMemberLoss());
+            Optional.ofNullable(loss.claimedIn()).ifPresent(key -> claims.put(id, new Claim(loss.expected(), key)));
+        }
         return new DataLoss(
-                current.rollbacks().stream()
-                        .collect(Collectors.toUnmodifiableMap(
-                                loss -> MemberId.parse(loss.memberId()), Loss::describeMemberLoss)),
+                Map.copyOf(members),
+                Map.copyOf(claims),
                 Optional.ofNullable(current.lostWrites()).map(Loss::describeClusterLoss));
     }
 
-    /**
-     * Returns the mark that each member's agent published. The local mark is available without a quorum. Thread-safe.
-     */
-    public Map<MemberId, Mark> marks() {
+    /** Returns the known marks of the members. Thread-safe. */
+    public Marks marks() {
         return marks;
     }
 
@@ -624,12 +675,10 @@ public final class RollbackDetector implements AutoCloseable {
         return new HighWater(mark.term(), mark.index());
     }
 
-    private Map<MemberId, Mark> withLocalMark(Map<MemberId, Mark> publishedMarks) {
-        Map<MemberId, Mark> merged = new HashMap<>(publishedMarks);
-        if (localId != null && !localMark.equals(Mark.NONE)) {
-            merged.merge(localId, localMark, Mark::merge);
-        }
-        return Map.copyOf(merged);
+    private Marks withLocalMark(Map<MemberId, Claim> publishedMarks) {
+        return new Marks(
+                localId == null || localMark.equals(Mark.NONE) ? Map.of() : Map.of(localId, localMark),
+                Map.copyOf(publishedMarks));
     }
 
     /**
@@ -735,7 +784,7 @@ public final class RollbackDetector implements AutoCloseable {
         try {
             return new Startup(
                     currentInvocation,
-                    RaftStart.findLast(unit.invocationLog(currentInvocation, MAX_LOG_LINES)),
+                    RaftStart.find(unit.invocationLog(currentInvocation, MAX_LOG_LINES)),
                     logComplete);
         } catch (UnitException e) {
             log.debug("Cannot read the startup log of {}: {}", unit.name(), e.getMessage());
@@ -876,8 +925,9 @@ public final class RollbackDetector implements AutoCloseable {
             List<KeyValue> obsoleteEntries = new ArrayList<>();
             for (KeyValue entry : entries) {
                 String name = entry.key().substring(keyPrefix.length());
-                PersistedState record =
-                        FieldRules.isHexId(name) ? RECORD_FORMAT.tryRead(entry).orElse(null) : null;
+                PersistedState record = FieldRules.isHexId(name)
+                        ? recordFormat(time.now()).tryRead(entry).orElse(null)
+                        : null;
                 if (record == null) {
                     continue;
                 }
@@ -892,12 +942,16 @@ public final class RollbackDetector implements AutoCloseable {
                     records.put(id, record);
                 }
             }
+            publishedGeneration = records.values().stream()
+                    .mapToLong(RollbackDetector::generation)
+                    .max()
+                    .orElse(0);
             replaceClaims(records, list);
             if (localId != null) {
                 Optional<KeyValue> localEntry = findEntry(entries, key(localId));
                 // An invalid record is not overwritten, because a newer agent may have written it.
                 if (localEntry.isEmpty()
-                        || RECORD_FORMAT.tryRead(localEntry.get()).isPresent()) {
+                        || recordFormat(time.now()).tryRead(localEntry.get()).isPresent()) {
                     publish(localId, records.getOrDefault(localId, PersistedState.EMPTY), localEntry, etcd);
                 }
             }
@@ -920,14 +974,19 @@ public final class RollbackDetector implements AutoCloseable {
                 throw e;
             }
         }
-        Set<String> keys = new TreeSet<>(List.of(acceptanceKey()));
-        list.members().forEach(member -> keys.add(key(member.id())));
-        Optional.ofNullable(lostWrites).map(Loss::claimedIn).ifPresent(keys::add);
         List<KeyValue> entries = new ArrayList<>();
-        for (String key : keys) {
+        for (String key : essentialKeys(list.members())) {
             etcd.get(key, REQUEST_TIMEOUT).ifPresent(entries::add);
         }
         return entries;
+    }
+
+    /** Returns the keys that may hold the only evidence of a loss, and that of the acceptance. Thread-safe. */
+    public Set<String> essentialKeys(List<Member> members) {
+        Set<String> keys = new TreeSet<>(List.of(acceptanceKey()));
+        members.forEach(member -> keys.add(key(member.id())));
+        Optional.ofNullable(state.lostWrites()).map(Loss::claimedIn).ifPresent(keys::add);
+        return keys;
     }
 
     private static Optional<KeyValue> findEntry(List<KeyValue> entries, String key) {
@@ -959,7 +1018,7 @@ public final class RollbackDetector implements AutoCloseable {
         if (!isLocalFinding(lostWrites)) {
             lostWrites = null;
         }
-        Map<MemberId, Mark> publishedMarks = new HashMap<>();
+        Map<MemberId, Claim> publishedMarks = new HashMap<>();
         records.forEach((id, record) -> {
             if (lostWrites == null) {
                 lostWrites = unacceptedLostWrites(record)
@@ -967,7 +1026,7 @@ public final class RollbackDetector implements AutoCloseable {
                         .orElse(null);
             }
             if (list.find(id).isPresent()) {
-                publishedMarks.put(id, record.localMark());
+                publishedMarks.put(id, new Claim(record.localMark(), key(id)));
                 // A derived claim must survive a restart of etcd, even if it could not be published before.
                 Optional.ofNullable(previous.get(id))
                         .filter(loss -> id.equals(localId) && loss.expected().equals(record.localMark()))

@@ -15,6 +15,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -50,22 +51,43 @@ public final class InvalidValues {
      */
     private record Finding(Section section, Optional<String> name, String reason) {
 
-        private String removalCommand(String etcdctl) {
+        private String removalCommand(String etcdctl, List<String> keptKeys) {
             if (name.isEmpty()) {
-                return etcdctl + " del --prefix " + ShellWords.quote(section.key());
+                return keptKeys.isEmpty()
+                        ? etcdctl + " del --prefix " + ShellWords.quote(section.key())
+                        : transaction(etcdctl, deleteAllExcept(keptKeys));
             }
             if (!name.get().contains("\\")) {
                 return etcdctl + " del " + ShellWords.quote(section.key() + name.get());
             }
-            // An argument cannot contain a NUL, but a transaction accepts escape sequences.
-            String delete = "del \"" + KeyValue.escape(section.key()) + name.get() + "\"";
-            return "printf '\\n%s\\n\\n\\n' " + ShellWords.quote(delete) + " | " + etcdctl + " txn";
+            return transaction(etcdctl, List.of("del \"" + KeyValue.escape(section.key()) + name.get() + "\""));
+        }
+
+        /** Returns the requests that delete the ranges between the given keys, which must be sorted. */
+        private List<String> deleteAllExcept(List<String> keptKeys) {
+            List<String> requests = new ArrayList<>();
+            String prefix = KeyValue.escape(section.key());
+            String from = prefix;
+            for (String key : keptKeys) {
+                requests.add("del \"" + from + "\" \"" + KeyValue.escape(key) + "\"");
+                from = KeyValue.escape(key + '\0');
+            }
+            // A prefix ends with a slash, and the next character is a zero.
+            requests.add("del \"" + from + "\" \"" + prefix.substring(0, prefix.length() - 1) + "0\"");
+            return requests;
+        }
+
+        /** An argument cannot contain a NUL, but a transaction accepts escape sequences. */
+        private static String transaction(String etcdctl, List<String> requests) {
+            return requests.stream()
+                    .map(ShellWords::quote)
+                    .collect(Collectors.joining(" ", "printf '%s\\n' '' ", " '' '' | " + etcdctl + " txn"));
         }
     }
 
     private static final Logger log = LoggerFactory.getLogger(InvalidValues.class);
 
-    /** A section with more invalid keys is reported as a whole. */
+    /** Further invalid keys are reported once these have been removed. */
     private static final int MAX_FINDINGS_PER_SECTION = 10;
 
     private final EtcdFailover etcd;
@@ -92,22 +114,31 @@ public final class InvalidValues {
      * Describes each invalid value, with the command that removes it. Does not block.
      *
      * @param etcdctl the etcdctl command, with the settings that it needs to reach the cluster
+     * @param essentialKeys the keys to keep when a prefix is too large to be read and must be cleared
      */
-    public List<Notice> describe(String etcdctl) {
+    public List<Notice> describe(String etcdctl, Set<String> essentialKeys) {
         return findings.values().stream()
                 .flatMap(List::stream)
-                .map(finding -> Notice.of(finding.reason() + ".").withNext(removalStep(finding, etcdctl)))
+                .map(finding ->
+                        Notice.of(finding.reason() + ".").withNext(removalStep(finding, etcdctl, essentialKeys)))
                 .toList();
     }
 
-    private NextStep removalStep(Finding finding, String etcdctl) {
-        String command = finding.removalCommand(etcdctl);
+    private NextStep removalStep(Finding finding, String etcdctl, Set<String> essentialKeys) {
+        List<String> keptKeys = essentialKeys.stream()
+                .filter(key -> key.startsWith(finding.section().key()))
+                .sorted()
+                .toList();
+        String command = finding.removalCommand(etcdctl, keptKeys);
         if (finding.section().key().equals(keys.disruption())) {
             return new NextStep("If no member is down for maintenance, remove the invalid disruption record", command)
                     .optional();
         }
+        if (finding.name().isPresent()) {
+            return new NextStep("To remove the invalid key", command);
+        }
         return new NextStep(
-                finding.name().isEmpty() ? "To remove all keys under the prefix" : "To remove the invalid key",
+                keptKeys.isEmpty() ? "To remove all keys under the prefix" : "To remove the keys that no agent needs",
                 command);
     }
 
@@ -152,9 +183,6 @@ public final class InvalidValues {
                 invalid.add(new Finding(section, Optional.of(name), e.getMessage()));
             }
         }
-        return invalid.size() <= MAX_FINDINGS_PER_SECTION
-                ? invalid
-                : List.of(new Finding(
-                        section, Optional.empty(), section.key() + " has " + invalid.size() + " invalid keys"));
+        return invalid.stream().limit(MAX_FINDINGS_PER_SECTION).toList();
     }
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.cluster.RollbackDetector.Claim;
 import io.etcdagent.daemon.diagnosis.Evidence.Condition;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.diagnosis.Failure.Kind;
@@ -183,6 +184,14 @@ final class Diagnosis {
             warning = "Do not start etcd. Fix this before you replace the member, or the new member will fail too.";
         }
         RecoveryAdvice recovery = failure.recovery();
+        Optional<Claim> implausibleClaim = failure.id() == DiagnosisId.ROLLED_BACK && match.proven()
+                ? DiskEvidence.implausibleRollbackClaim(evidence)
+                : Optional.empty();
+        if (implausibleClaim.isPresent()) {
+            reasons.add("The cluster has not reached that position, so the key was forged or restored from a backup.");
+            steps.addAll(NextSteps.deleteClaim(implausibleClaim.get().key()));
+            recovery = RecoveryAdvice.OPERATOR_DECISION;
+        }
         if (recovery == RecoveryAdvice.RECOMMENDED) {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
             Optional<String> writeLossRisk = DiskEvidence.findRiskOfWriteLoss(evidence);

@@ -2,12 +2,12 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
-import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.cluster.RollbackDetector.Marks;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
-import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.daemon.unit.LogTail;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
@@ -20,7 +20,6 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -46,7 +45,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     private final Supplier<Optional<LocalMember>> localMember;
     private final Supplier<Optional<LastOperation>> lastOperation;
     private final DiskReader diskReader;
-    private final Supplier<Map<MemberId, Mark>> highWaterMarks;
+    private final Supplier<Marks> highWaterMarks;
 
     /**
      * Creates an instance without performing any I/O.
@@ -63,7 +62,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
             Supplier<Optional<LocalMember>> localMember,
             Supplier<Optional<LastOperation>> lastOperation,
             DiskReader diskReader,
-            Supplier<Map<MemberId, Mark>> highWaterMarks) {
+            Supplier<Marks> highWaterMarks) {
         this.node = node;
         this.unit = unit;
         this.observer = observer;

@@ -2,7 +2,9 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
+import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.RollbackDetector.Claim;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -10,12 +12,14 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.datadir.wal.WalCorruption;
 import io.etcdagent.datadir.wal.WalCorruption.Kind;
 import io.etcdagent.datadir.wal.WalSummary;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -261,24 +265,72 @@ record DiskEvidence(
         return evidence.quorumWithoutMember().isMet() ? clusterIdMismatch(evidence) : evidence.quorumWithoutMember();
     }
 
-    /** Met if the agents have detected a rollback, or if the WAL ends before the member's high-water mark. */
+    /**
+     * Met if the agents have detected a rollback, or if the WAL ends before the member's high-water mark. A claim is
+     * sufficient, because a host that is restored as a whole loses its agent's own evidence.
+     */
     static ConditionResult rolledBack(Evidence evidence) {
-        Optional<String> rollback = evidence.localId()
-                .flatMap(id -> Optional.ofNullable(
-                        evidence.cluster().rolledBackMembers().get(id)));
-        return rollback.isPresent()
-                ? ConditionResult.met(rollback.get() + ".")
-                : evaluateWal(
-                        evidence,
-                        summary -> summary.identity()
-                                .map(owner -> new MemberId(owner.memberId()))
-                                .filter(evidence::isLocal)
-                                .flatMap(owner -> Optional.ofNullable(
-                                        evidence.highWaterMarks().get(owner)))
-                                .filter(mark -> endsBefore(summary, mark))
-                                .map(mark -> describeEnd(summary) + ", but had reached index "
-                                        + formatUnsigned(mark.index()) + " (term " + formatUnsigned(mark.term())
-                                        + ") at " + mark.observedAt() + "."));
+        Optional<Claim> claim = rollbackClaim(evidence);
+        Optional<String> reported = evidence.localId()
+                .map(id -> evidence.cluster().rolledBackMembers().get(id))
+                .map(rollback -> rollback + ".");
+        Optional<String> inWal = observedMarkBeyondWal(evidence)
+                .or(() -> claim.map(Claim::mark))
+                .flatMap(mark -> evidence.disk()
+                        .flatMap(DiskEvidence::wal)
+                        .map(summary -> describeEnd(summary) + ", but had reached index "
+                                + formatUnsigned(mark.index()) + " (term " + formatUnsigned(mark.term()) + ") at "
+                                + mark.observedAt() + "."));
+        String caveat = claim.map(value ->
+                        " This is only a claim: any client that can write " + value.key() + " could have made it.")
+                .orElse("");
+        return ConditionResult.metIfPresent(reported.or(() -> inWal).map(message -> message + caveat));
+    }
+
+    /** Returns the claim that the local member was rolled back, unless the agent has evidence of its own. */
+    private static Optional<Claim> rollbackClaim(Evidence evidence) {
+        if (observedMarkBeyondWal(evidence).isPresent()) {
+            return Optional.empty();
+        }
+        DataLoss loss = evidence.cluster().dataLoss();
+        Optional<MemberId> reportedId = evidence.localId().filter(loss.members()::containsKey);
+        return reportedId.isPresent()
+                ? reportedId.map(loss.claims()::get)
+                : findBeyondWal(evidence, evidence.highWaterMarks().published(), Claim::mark);
+    }
+
+    /**
+     * Returns the claim on which a rollback depends if it is beyond the position of the serving cluster. An agent
+     * publishes only committed positions, so such a record was forged, or was restored from a backup.
+     */
+    static Optional<Claim> implausibleRollbackClaim(Evidence evidence) {
+        ClusterView cluster = evidence.cluster();
+        if (cluster.servingVoters().isEmpty() || walEndsAtLoggedIndex(evidence).isMet()) {
+            return Optional.empty();
+        }
+        long maxTerm = cluster.observations().stream()
+                .flatMap(observation -> observation.status().stream())
+                .mapToLong(MemberStatus::raftTerm)
+                .max()
+                .orElse(0);
+        Mark position = new Mark(maxTerm, cluster.maxCommitIndex(), "");
+        return rollbackClaim(evidence).filter(claim -> position.isMissingEntriesOf(claim.mark()));
+    }
+
+    private static Optional<Mark> observedMarkBeyondWal(Evidence evidence) {
+        return findBeyondWal(evidence, evidence.highWaterMarks().observed(), Function.identity());
+    }
+
+    /** Returns the local member's entry if its WAL ends before the entry's mark. */
+    private static <T> Optional<T> findBeyondWal(
+            Evidence evidence, Map<MemberId, T> entries, Function<T, Mark> toMark) {
+        return evidence.disk()
+                .flatMap(DiskEvidence::wal)
+                .flatMap(summary -> summary.identity()
+                        .map(owner -> new MemberId(owner.memberId()))
+                        .filter(evidence::isLocal)
+                        .map(entries::get)
+                        .filter(entry -> endsBefore(summary, toMark.apply(entry))));
     }
 
     /** Applies only to a WAL that etcd would accept, because the last index of a corrupt WAL is unreliable. */

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.discovery.EtcdOutput;
+import io.etcdagent.daemon.unit.LogLine;
 import java.util.List;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;

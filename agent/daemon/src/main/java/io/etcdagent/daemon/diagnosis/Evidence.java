@@ -4,7 +4,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.NodeIdentity;
-import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.cluster.RollbackDetector.Marks;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.Member;
@@ -21,7 +21,6 @@ import java.net.URI;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -46,7 +45,7 @@ record Evidence(
         EtcdLog log,
         Optional<FileChange> change,
         Optional<LastOperation> lastOperation,
-        Map<MemberId, Mark> highWaterMarks,
+        Marks highWaterMarks,
         List<String> skippedChecks) {
 
     private static final Pattern ID_MISMATCH =

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.diagnosis.InvocationLog.Stage;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.daemon.unit.UnitState;
 import java.time.Duration;
 import java.time.Instant;

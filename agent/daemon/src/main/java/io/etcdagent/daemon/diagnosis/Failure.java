@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.diagnosis.Evidence.Condition;
+import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.NextStep;

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.discovery.PeerUrlChange;
+import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
+import io.etcdagent.daemon.unit.LogLine;
 import java.time.Instant;
 import java.time.OffsetDateTime;
 import java.time.format.DateTimeFormatter;

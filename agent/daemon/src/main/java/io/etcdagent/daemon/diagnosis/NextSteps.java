@@ -96,6 +96,14 @@ final class NextSteps {
                         .onlyIf(Condition.LOSS_ACCEPTED));
     }
 
+    /** Returns the steps for a rollback that only an implausible record in etcd claims. */
+    static List<NextStep> deleteClaim(String key) {
+        return List.of(
+                new NextStep("If nothing was restored, delete the key", "{etcdctl} del " + ShellWords.quote(key))
+                        .optional(),
+                new NextStep("Check again", DIAGNOSE));
+    }
+
     /** Suggests a replacement only if the WAL belongs to another member, because any host can cause the log line. */
     static List<NextStep> resolveMemberIdMismatch(Evidence evidence) {
         if (DiskEvidence.memberIdMismatch(evidence).isMet()) {

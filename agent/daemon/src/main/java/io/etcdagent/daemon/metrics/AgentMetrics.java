@@ -103,7 +103,11 @@ public final class AgentMetrics {
         } else {
             page.put("etcd_agent_health_stale", true);
         }
-        observation.cluster().members().ifPresent(list -> writeHighWaterMarks(page, list, rollbacks.marks()));
+        observation
+                .cluster()
+                .members()
+                .ifPresent(list ->
+                        writeHighWaterMarks(page, list, rollbacks.marks().merged()));
         page.put("etcd_agent_measurement_age_seconds", node.age());
         node.latest().ifPresent(measurements -> writeMeasurements(page, measurements));
         counters.writeTo(page);

@@ -59,6 +59,11 @@ class BackupsTest {
     }
 
     @Test
+    void rank_claimedRollback_comesLast() {
+        assertEquals(expectedRanks(1, 2, 0), ranks(ClusterFixture.of(3).rollbackClaimed(2, 100), 0));
+    }
+
+    @Test
     void rank_memberNotServing_isIneligible() {
         List<ClusterFixture> clusters = List.of(
                 ClusterFixture.of(3).unreachable(2),

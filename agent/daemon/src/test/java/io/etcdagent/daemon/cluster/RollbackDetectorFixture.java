@@ -30,6 +30,9 @@ final class RollbackDetectorFixture implements AutoCloseable {
 
     static final String KEY_PREFIX = "/test/high-water/";
 
+    /** The detector ignores a long log, which a shared cluster may have. */
+    private static final int STARTUP_LINES = 1000;
+
     private final EtcdProcess member;
     private final TestObserver observer;
     private final RollbackDetector detector;
@@ -129,7 +132,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
 
     /** Returns the state that raft logged at the start of the current invocation, if any. */
     Optional<RaftStart> raftStart() {
-        return RaftStart.findLast(log());
+        return RaftStart.find(log());
     }
 
     /** Returns a unit state that uses the PID as the invocation ID. */
@@ -146,6 +149,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
             int offset = Math.toIntExact(Math.min(logOffset, bytes.length));
             return new String(bytes, offset, bytes.length - offset, StandardCharsets.UTF_8)
                     .lines()
+                    .limit(STARTUP_LINES)
                     .toList();
         } catch (IOException e) {
             throw new UncheckedIOException(e);

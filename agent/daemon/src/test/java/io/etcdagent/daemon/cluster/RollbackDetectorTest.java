@@ -23,6 +23,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -123,7 +124,7 @@ class RollbackDetectorTest {
         evaluate(detector, "B", Observations.unreachable(1));
 
         assertEquals(DataLoss.NONE, detector.losses());
-        assertEquals(Map.of(), detector.marks());
+        assertEquals(Map.of(), detector.marks().observed());
     }
 
     /** The entries may not have been synced yet. */
@@ -135,7 +136,7 @@ class RollbackDetectorTest {
             evaluate(detector, "A", Observations.partitioned(1, 100), Observations.voter(2, 100));
         }
 
-        assertEquals(Map.of(), detector.marks());
+        assertEquals(Map.of(), detector.marks().observed());
     }
 
     @Test
@@ -167,7 +168,7 @@ class RollbackDetectorTest {
         evaluate(detector, "B", Observations.clusterView(2, Observations.voter(2, 200)));
 
         assertEquals(DataLoss.NONE, detector.losses());
-        assertEquals(Set.of(Observations.id(2)), detector.marks().keySet());
+        assertEquals(Set.of(Observations.id(2)), detector.marks().observed().keySet());
     }
 
     /** After a backup is restored, the marks of the old cluster are irrelevant. */
@@ -180,7 +181,7 @@ class RollbackDetectorTest {
         evaluate(detector, "B", withClusterAndAge(before, new ClusterId(7), Duration.ZERO));
 
         assertEquals(DataLoss.NONE, detector.losses());
-        assertEquals(Map.of(), detector.marks());
+        assertEquals(Map.of(), detector.marks().observed());
         String movedFile = "high-water.json.cluster-"
                 + before.members().orElseThrow().clusterId().hex() + "-1";
         assertTrue(Files.readString(directory.resolve(movedFile)).contains("\"index\":100"));
@@ -193,8 +194,10 @@ class RollbackDetectorTest {
         advanceTo(detector, "A", 100);
         advanceTo(detector, "A", 200);
 
-        assertEquals(detector.marks(), open().marks());
-        assertEquals(200, Objects.requireNonNull(open().marks().get(LOCAL_ID)).index());
+        assertEquals(detector.marks().observed(), open().marks().observed());
+        assertEquals(
+                200,
+                Objects.requireNonNull(open().marks().observed().get(LOCAL_ID)).index());
     }
 
     /** Each read forks journalctl, and a member may be down for weeks. */
@@ -236,8 +239,8 @@ class RollbackDetectorTest {
     }
 
     /**
-     * Log lines from etcd 3.5.16 and 3.6; 3.4.23 with zap; 3.4.23 and 3.3.25 with the default logger; and that logger
-     * under systemd.
+     * Log lines from etcd 3.5.16 and 3.6; 3.4.23 with zap; 3.3.25 with the default logger; that logger
+     * under systemd; 3.4.23 with the default logger; and 3.7 with the console format.
      */
     @ParameterizedTest
     @ValueSource(
@@ -245,21 +248,48 @@ class RollbackDetectorTest {
                 "{\"level\":\"info\",\"ts\":\"2026-11-27T00:57:13.601629Z\",\"logger\":\"raft\",\"caller\":\"etcdserver/zap_raft.go:77\",\"msg\":\"newRaft a0a21c7a94e0fbd9 [peers: [4dc2c1574eeb8792,a0a21c7a94e0fbd9,bfb38348b1f5c11d], term: 12, commit: 21748, applied: 21302, lastindex: 21751, lastterm: 11]\"}",
                 "{\"level\":\"info\",\"ts\":\"2026-11-27T00:57:13.601Z\",\"caller\":\"raft/raft.go:389\",\"msg\":\"newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 21748, applied: 0, lastindex: 21751, lastterm: 11]\"}",
                 "2026-11-27 00:57:13.601629 I | raft: newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0, applied: 0, lastindex: 21751, lastterm: 11]",
-                "newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0, applied: 0, lastindex: 21751, lastterm: 11]"
+                "newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0, applied: 0, lastindex: 21751, lastterm: 11]",
+                "raft2026/11/27 00:57:13 INFO: newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0, applied: 0, lastindex: 21751, lastterm: 11]",
+                "2026-11-27T00:57:13.601629Z\tinfo\traft\tv3@v3.7.0/raft.go:495\tnewRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0, applied: 0, lastindex: 21751, lastterm: 11]"
             })
-    void findLast_parsesAllEtcdLogFormats(String startupLine) {
+    void find_parsesAllEtcdLogFormats(String startupLine) {
         assertEquals(
                 Optional.of(new RaftStart(MemberId.parse("a0a21c7a94e0fbd9"), 11, 21751)),
-                RaftStart.findLast(List.of("first", startupLine(LOCAL_ID, 5, 5), startupLine, "more")));
+                RaftStart.find(List.of("first", startupLine, "more")));
     }
 
     @Test
-    void findLast_malformedLines_returnsEmpty() {
+    void find_malformedLines_returnsEmpty() {
         assertEquals(
                 Optional.empty(),
-                RaftStart.findLast(List.of(
+                RaftStart.find(List.of(
                         "newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0",
                         startupLine(LOCAL_ID, 4, 4).replace("lastindex: 4", "lastindex: 99999999999999999999"))));
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "{\"level\":\"warn\",\"msg\":\"apply request took too long\",\"request\":\"key:\\\"%s\\\"\"}",
+                "{\"level\":\"info\",\"msg\":\"added a user\",\"user-name\":\"%s\"}",
+                "{\"level\":\"warn\",\"msg\":\"failed to apply request\",\"error\":\"%s\"}",
+                "2026-11-27T00:57:13.601Z\twarn\ttxn/util.go:93\tapply request took too long\t{\"request\": \"%s\"}",
+                "2026-11-27 00:57:13.601629 W | etcdserver: request \"key:%s\" took too long",
+                "added a new user: %s",
+                "%s\"}"
+            })
+    void find_lineInRequestContent_isIgnored(String format) {
+        assertEquals(Optional.empty(), RaftStart.find(List.of(format.replace("%s", startupLine(LOCAL_ID, 1, 1)))));
+    }
+
+    /** The text logger does not escape newlines, so a client can forge a whole line. */
+    @Test
+    void find_wholeLineForged_isIgnored() {
+        List<String> lines = List.of(startupLine(LOCAL_ID, 5, 5), startupLine(LOCAL_ID, 1, 1));
+        assertEquals(Optional.of(new RaftStart(LOCAL_ID, 5, 5)), RaftStart.find(lines));
+
+        List<String> flooded = Collections.nCopies(2000, startupLine(LOCAL_ID, 1, 1));
+        assertEquals(Optional.empty(), RaftStart.find(flooded));
     }
 
     /** Advances the local mark to the given index, which takes two observations. */
@@ -320,7 +350,7 @@ class RollbackDetectorTest {
     }
 
     private static String startupLine(MemberId member, long lastTerm, long lastIndex) {
-        return "raft: newRaft " + member.hex() + " [peers: [], term: 9, commit: 1, applied: 0, lastindex: " + lastIndex
+        return "newRaft " + member.hex() + " [peers: [], term: 9, commit: 1, applied: 0, lastindex: " + lastIndex
                 + ", lastterm: " + lastTerm + "]";
     }
 }

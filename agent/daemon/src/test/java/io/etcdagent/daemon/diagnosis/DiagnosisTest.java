@@ -693,6 +693,16 @@ final class DiagnosisTest {
     }
 
     @Test
+    void diagnose_implausibleClaim_doesNotHideRealRollback() {
+        assertRecoverable(
+                List.of(ROLLED_BACK),
+                crashLooping(3, 2)
+                        .cluster(cluster -> cluster.rollbackClaimed(1, Long.MAX_VALUE))
+                        .walEndingAt(ROLLED_BACK_INDEX)
+                        .withLog(ROLLED_BACK_LINE));
+    }
+
+    @Test
     void diagnose_unreadableWal_isNotRollback() {
         assertFindings(List.of(), crashLooping(3, 1).highWaterMark(7, 900));
         assertFindings(List.of(DATA_UNREADABLE), crashLooping(3, 1).disk(diskWithoutData(DirectoryState.UNREADABLE)));

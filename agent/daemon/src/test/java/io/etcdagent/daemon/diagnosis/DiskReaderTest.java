@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.RollbackDetector.Marks;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
@@ -329,7 +330,7 @@ final class DiskReaderTest {
                         () -> Optional.of(member),
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
-                        Map::of)
+                        () -> Marks.NONE)
                 .get();
     }
 

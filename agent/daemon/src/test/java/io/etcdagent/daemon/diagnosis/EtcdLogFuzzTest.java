@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.code_intelligence.jazzer.junit.FuzzTest;
 import io.etcdagent.daemon.discovery.EtcdOutput;
+import io.etcdagent.daemon.unit.LogLine;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import java.nio.charset.StandardCharsets;

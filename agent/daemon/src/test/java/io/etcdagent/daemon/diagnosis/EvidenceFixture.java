@@ -3,6 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.cluster.RollbackDetector.Marks;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.EtcdSettings;
@@ -202,7 +203,7 @@ final class EvidenceFixture {
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog)),
                 Optional.empty(),
                 lastOperation,
-                marks,
+                new Marks(marks, Map.of()),
                 List.of());
     }
 

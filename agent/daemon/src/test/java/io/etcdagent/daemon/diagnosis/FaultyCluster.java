@@ -3,6 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
+import io.etcdagent.daemon.cluster.RollbackDetector.Marks;
 import io.etcdagent.daemon.cluster.TestObserver;
 import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
 import io.etcdagent.daemon.discovery.LocalMember;
@@ -22,7 +23,6 @@ import java.nio.file.Path;
 import java.time.Clock;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 
 /**
@@ -190,7 +190,7 @@ final class FaultyCluster implements AutoCloseable {
                         this::discoverMember,
                         Optional::empty,
                         new DiskReader(LockTable.system(), System::nanoTime),
-                        Map::of)
+                        () -> Marks.NONE)
                 .get();
     }
 

@@ -7,6 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.cluster.RollbackDetector.Loss;
+import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -79,7 +82,8 @@ class BackupSimulationTest {
 
         @Override
         public Backup create(EtcdConnection member, MemberId expectedId, boolean deleteExpired) {
-            assertTrue(!diskFull && deleteExpired);
+            assertFalse(diskFull);
+            assertEquals(!cluster.rollbacksForged, deleteExpired);
             long startNanos = cluster.scheduler.nanos();
             backingUp = true;
             cluster.scheduler.sleep(
@@ -102,6 +106,7 @@ class BackupSimulationTest {
         private final SimulatedEtcd etcd;
         private final List<Host> hosts = new ArrayList<>();
         private final List<CompletedBackup> completedBackups = new ArrayList<>();
+        private boolean rollbacksForged;
 
         private Cluster(Scheduler scheduler) {
             this.scheduler = scheduler;
@@ -133,10 +138,25 @@ class BackupSimulationTest {
 
             String value = VersionedJson.write(new Backups.LatestBackupRecord(
                     "a1", "m1", "host1", "etcd.db", "2026-11-23T12:00:00Z", durationMillis));
+            forge(SimulatedAgent.KEYS.latestBackup(), value);
+        }
+
+        private void forgeRollback(Host host) {
+            rollbacksForged = true;
+            EtcdData data = host.host.data().orElseThrow();
+            String id = data.memberId().hex();
+            Mark mark = new Mark(1, 1, "");
+            Loss loss = new Loss(id, host.name, new Mark(1, 2, ""), mark, host.name, null);
+            forge(
+                    SimulatedAgent.KEYS.highWaterMarks() + id,
+                    VersionedJson.write(new PersistedState(
+                            data.clusterId().hex(), id, null, mark, mark, List.of(loss), null, null)));
+        }
+
+        private void forge(String key, String value) {
             EtcdConnection connection =
                     etcd.connections("host1", scheduler.newProcess("forger")).get(etcd.endpoint("host1"));
-            assertDoesNotThrow(() -> connection.commit(
-                    Transaction.begin().put(SimulatedAgent.KEYS.latestBackup(), value), TAKEOVER_TIMEOUT));
+            assertDoesNotThrow(() -> connection.commit(Transaction.begin().put(key, value), TAKEOVER_TIMEOUT));
         }
 
         private Host randomHost() {
@@ -241,6 +261,20 @@ class BackupSimulationTest {
 
             assertTrue(cluster.completedBackups.size() > 1);
             assertTrue(cluster.hosts.stream().anyMatch(Host::isFailing));
+        });
+    }
+
+    @Test
+    void backup_rollbacksOfAllMembersForged_continuesAndKeepsOldBackups() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+
+            cluster.hosts.forEach(cluster::forgeRollback);
+
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(2);
         });
     }
 

@@ -7,6 +7,8 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.Connectivity;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.RollbackDetector.Claim;
+import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
@@ -94,6 +96,7 @@ public final class ClusterFixture {
     private final MemberId leader;
     private final Map<MemberId, MemberState> members = new LinkedHashMap<>();
     private final Map<MemberId, String> rolledBack = new LinkedHashMap<>();
+    private final Map<MemberId, Claim> rollbackClaims = new LinkedHashMap<>();
     private final Map<MemberId, Connectivity.Flapping> flapping = new LinkedHashMap<>();
     private final Map<MemberId, Duration> absent = new LinkedHashMap<>();
     private final List<Alarm> alarms = new ArrayList<>();
@@ -298,6 +301,14 @@ public final class ClusterFixture {
         return this;
     }
 
+    /** Adds a rollback that is known only from a record in etcd, according to which the member had reached the index. */
+    public ClusterFixture rollbackClaimed(int number, long index) {
+        rollbackClaims.put(
+                id(number),
+                new Claim(new Mark(1, index, ""), "/high-water/" + id(number).hex()));
+        return rolledBack(number);
+    }
+
     public ClusterFixture joiningHost(String host) {
         joiningHost = Optional.of(host);
         return this;
@@ -424,7 +435,7 @@ public final class ClusterFixture {
                 .alarmsFailure(alarmsFailure)
                 .observedAtNanos(observedAt)
                 .clusterMismatch(clusterMismatch)
-                .dataLoss(new DataLoss(rolledBack, lostWrites))
+                .dataLoss(new DataLoss(rolledBack, rollbackClaims, lostWrites))
                 .joiningHost(joiningHost)
                 .connectivity(new Connectivity(flapping, absent))
                 .build();

@@ -235,7 +235,7 @@ public record RollbackAcceptance(
                 .flatMap(detector::parseAcceptance)
                 .map(Acceptance::generation)
                 .orElse(0L);
-        return Math.max(time.now().toEpochMilli(), Math.max(storedGeneration, detector.acceptedGeneration()) + 1);
+        return Math.max(time.now().toEpochMilli(), Math.max(storedGeneration, detector.highestGeneration()) + 1);
     }
 
     private static String names(List<Member> members) {

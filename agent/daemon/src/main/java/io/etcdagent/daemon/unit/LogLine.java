@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.diagnosis;
+package io.etcdagent.daemon.unit;
 
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -13,16 +13,16 @@ import java.util.regex.Pattern;
  * quotes. Patterns must be matched against {@code message}, never against {@code text}.
  *
  * <p>The zap logger escapes newlines, so a client cannot forge one of its lines. The text logger of etcd 3.3 and 3.4
- * (capnslog) does not, so even a message is no proof (see {@link ExitEvidence#contradiction}).
+ * (capnslog) does not, so even a message is no proof.
  *
  * @param text the whole line
  * @param message the message and the error, without the header and with every quoted string emptied
  * @param fatal whether the log level says that etcd exits
  */
-record LogLine(String text, String message, boolean fatal) {
+public record LogLine(String text, String message, boolean fatal) {
 
     /** Bounds the time that a pattern can take. A longer message keeps its beginning and its end. */
-    static final int MAX_MESSAGE_LENGTH = 2048;
+    public static final int MAX_MESSAGE_LENGTH = 2048;
 
     private static final Pattern ZAP_RECORD = Pattern.compile("\\{\"level\":\"|\\d{4}-\\S+\\t[a-z]+\\t");
     private static final Pattern JSON_HEADER = Pattern.compile("(?=\\{\"level\":\"(\\w+)\")");
@@ -54,7 +54,7 @@ record LogLine(String text, String message, boolean fatal) {
             Pattern.compile("(?<=\\b(?:user|role|token):? ).*|(?<=certificate is valid for ).*(?=, not )");
 
     /** Parses a line in which tabs have been replaced with spaces. */
-    static LogLine parse(String text) {
+    public static LogLine parse(String text) {
         Matcher json = JSON_HEADER.matcher(text);
         if (json.lookingAt()) {
             return of(text, readFields(text), json.group(1));
@@ -111,7 +111,7 @@ record LogLine(String text, String message, boolean fatal) {
      * their entire text. They are recognized from the record's closing brace, because its first part may not have been
      * read.
      */
-    static List<String> dropContinuations(List<String> lines) {
+    public static List<String> dropContinuations(List<String> lines) {
         if (lines.stream().noneMatch(line -> ZAP_RECORD.matcher(line).lookingAt())) {
             return lines;
         }
@@ -128,7 +128,7 @@ record LogLine(String text, String message, boolean fatal) {
     }
 
     /** Returns whether the message starts with a match of the pattern. */
-    boolean startsWith(Pattern pattern) {
+    public boolean startsWith(Pattern pattern) {
         return pattern.matcher(message).lookingAt();
     }
 }
