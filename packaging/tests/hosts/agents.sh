@@ -219,7 +219,7 @@ verify_report() {
     assert_outages "$@" && assert_one_cluster "$other_cluster_id"
 }
 
-# assert_one_cluster [ID]: fails unless exactly one cluster was served, apart from the one with this ID.
+# assert_one_cluster [ID]: fails unless exactly one cluster ID was observed, ignoring ID.
 assert_one_cluster() {
     [ "$(awk -v ignored="${1:-}" '$1 == "cluster" && $2 != ignored' <<<"$report" | wc -l)" = 1 ] || fail "expected exactly one cluster"
 }

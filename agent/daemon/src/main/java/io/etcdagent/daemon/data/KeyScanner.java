@@ -142,7 +142,7 @@ final class KeyScanner {
             Optional<KeyPage> read = member.readPage(
                     new PageRequest(
                             planner.from(),
-                            planner.blockEnd(),
+                            planner.subrangeEnd(),
                             planner.limit(),
                             readRevision,
                             serializable,

@@ -8,7 +8,7 @@ import java.util.Arrays;
  *
  * <p>For each request, etcd counts all keys up to the end of the requested range, regardless of the limit. Requesting
  * the entire remaining range for every page would therefore take quadratic time. Instead, each request covers only a
- * <em>block</em>: the keys that share their first {@link #depth} bytes with the start key. The block is narrowed if it
+ * <em>subrange</em>: the keys that share their first {@link #depth} bytes with the start key. The subrange is narrowed if it
  * spans many pages, and widened if it holds less than half a page. A poor estimate affects only performance.
  *
  * <p>Invariant: all keys in the range before {@link #from} have been read, and none at or after it.
@@ -20,7 +20,7 @@ final class PagePlanner {
      */
     static final byte[] ZERO = {0};
 
-    private static final int MAX_PAGES_PER_BLOCK = 8;
+    private static final int MAX_PAGES_PER_SUBRANGE = 8;
     private static final int GROWTH_FACTOR = 4;
     private static final int SHRINK_DIVISOR = 16;
 
@@ -47,7 +47,7 @@ final class PagePlanner {
     private byte[] from;
     private int depth;
 
-    /** The amount by which {@link #depth} decreases after a small block. Doubles with each consecutive small block. */
+    /** The amount by which {@link #depth} decreases after a small subrange. Doubles with each consecutive small subrange. */
     private int depthStep = 1;
 
     private int limit;
@@ -71,13 +71,14 @@ final class PagePlanner {
     }
 
     /** Returns the range end of the next request. */
-    byte[] blockEnd() {
+    byte[] subrangeEnd() {
         if (depth == 0) {
             return end;
         }
-        byte[] block = KeyPage.prefixEnd(Arrays.copyOf(from, depth));
-        boolean blockEndsFirst = !isUnbounded(block) && (isUnbounded(end) || Arrays.compareUnsigned(block, end) < 0);
-        return blockEndsFirst ? block : end;
+        byte[] subrange = KeyPage.prefixEnd(Arrays.copyOf(from, depth));
+        boolean prefixEndsFirst =
+                !isUnbounded(subrange) && (isUnbounded(end) || Arrays.compareUnsigned(subrange, end) < 0);
+        return prefixEndsFirst ? subrange : end;
     }
 
     static boolean isUnbounded(byte[] end) {
@@ -90,27 +91,27 @@ final class PagePlanner {
     }
 
     /**
-     * Advances past a page and adapts the block and the limit.
+     * Advances past a page and adapts the subrange and the limit.
      *
      * @param keys the number of keys in the page
      * @param first the first key of the page, if any
      * @param last the last key of the page, if any
      * @param bytes the page size
-     * @param more whether the block has more keys
-     * @param count the number of keys in the block
+     * @param more whether the subrange has more keys
+     * @param count the number of keys in the subrange
      */
     void recordPage(int keys, byte[] first, byte[] last, int bytes, boolean more, long count) {
         if (more) {
             // The successor of a key is the key followed by a zero byte.
             from = Arrays.copyOf(last, last.length + 1);
             depthStep = 1;
-            if (count > (long) MAX_PAGES_PER_BLOCK * limit) {
+            if (count > (long) MAX_PAGES_PER_SUBRANGE * limit) {
                 int commonPrefixLength = Arrays.mismatch(first, last);
                 depth = Math.min(
                         last.length, Math.max(depth + 1, commonPrefixLength < 0 ? first.length : commonPrefixLength));
             }
         } else {
-            from = blockEnd();
+            from = subrangeEnd();
             done = Arrays.equals(from, end);
             boolean small = keys < limit / 2;
             depth = Math.max(0, Math.min(depth, from.length) - (small ? depthStep : 0));

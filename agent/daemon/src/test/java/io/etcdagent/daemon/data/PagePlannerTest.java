@@ -30,16 +30,21 @@ class PagePlannerTest {
         int pages = 0;
         long keysCounted = 0;
         while (!planner.isDone()) {
-            NavigableSet<byte[]> block = range(store, planner.from(), planner.blockEnd());
-            List<byte[]> page = block.stream().limit(planner.limit()).toList();
+            NavigableSet<byte[]> subrange = range(store, planner.from(), planner.subrangeEnd());
+            List<byte[]> page = subrange.stream().limit(planner.limit()).toList();
             keys.addAll(page);
             pages++;
-            keysCounted += block.size();
+            keysCounted += subrange.size();
             assertTrue(pages < 100_000, "the scan does not terminate");
             byte[] first = page.isEmpty() ? EMPTY : page.get(0);
             byte[] last = page.isEmpty() ? EMPTY : page.get(page.size() - 1);
             planner.recordPage(
-                    page.size(), first, last, page.size() * BYTES_PER_KEY, block.size() > page.size(), block.size());
+                    page.size(),
+                    first,
+                    last,
+                    page.size() * BYTES_PER_KEY,
+                    subrange.size() > page.size(),
+                    subrange.size());
         }
         return new ScanResult(keys, pages, keysCounted);
     }
