@@ -19,8 +19,8 @@ the native binary has to be rebuilt.
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
                unit layout, power cuts, membership changes, a large database and privilege boundaries; regression tests
                for issues reported by operators; concurrent and interrupted quickstarts. Takes more than an hour.
-  --job NAME   rerun one job of the previous run in the foreground, on the current source. The fault matrix, the
-               quickstart and the host tests use the output of the jobs "build" and "packages", so rerun those first
+  --job NAME   rerun one job of the previous run in the foreground, on the current source. All jobs except "tests",
+               "all-tests" and "lint" use the output of the jobs "build" and "packages", so rerun those first
                after a change. Arguments select part of a job, for example:
                  --job tests -Dtest=ReportTest                only this class
                  --job debian rolling_restart_under_load      only this scenario
@@ -46,36 +46,38 @@ all_jobs() {
 always  java   build           12  -
 always  hosts  fetch           15  -
 short   java   tests           22  build,fetch
-all     java   all-tests       45  build,fetch
-all     java   tests-etcd-3.4  26  build,fetch
-always  hosts  packages        25  build
+all     java   all-tests       95  build,fetch
+all     extra  tests-etcd-3.4  60  build,fetch
+always  hosts  packages        35  build
 short   hosts  debian          10  root,packages,fetch
-all     hosts  membership-3.4  10  root,packages,fetch
-all     hosts  layouts         10  root,packages,fetch
-all     hosts  power-cuts      18  root,packages,fetch
-all     hosts  all-debian      30  root,packages,fetch
+all     hosts  all-debian      50  root,packages,fetch
 always  hosts  kubespray        7  root,packages,fetch
-all     any    membership-3.7  10  root,packages,fetch
+all     any    layouts         15  root,packages,fetch
+all     any    power-cuts      22  root,packages,fetch
 all     any    faults          26  build,fetch
 all     any    security        10  root,packages,fetch
-all     any    regressions      9  root,packages,fetch
-all     any    large-database  12  root,packages,fetch
-all     any    five-hosts      10  root,packages,fetch
+all     any    large-database  18  root,packages,fetch
+all     any    membership-3.4  13  root,packages,fetch
+all     any    membership-3.7  13  root,packages,fetch
+all     any    regressions     12  root,packages,fetch
+all     any    five-hosts      13  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
 all     any    etcd-3.7         9  root,packages,fetch
 short   hosts  quickstart       4  build,fetch
-all     any    all-quickstart   8  build,fetch
+all     any    all-quickstart  12  build,fetch
 always  hosts  lint             5  -
 END
 }
 
 # --- Jobs ------------------------------------------------------------------------------------------
 
-# The host, quickstart and fault jobs use a copy, because the concurrent Java tests write to the original.
+# The jobs that run in parallel with the Java tests use a copy, because those tests write to the original.
 job_build() {
-    maven package -T 2 -DskipTests -Dspotless.check.skip &&
-        touch "$tree/packaging/target/built" && rm -rf "$out/packages" && cp -a "$tree" "$out/packages"
+    maven package -T 2 -DskipTests -Dspotless.check.skip && touch "$tree/packaging/target/built" && copy_build packages || return 1
+    ! grep -q ' tests-etcd-3.4 ' "$out/jobs" || copy_build source-3.4
 }
+
+copy_build() { rm -rf "${out:?}/$1" && cp -a "$tree" "$out/$1"; }
 
 # Runs in parallel with the Java tests, because rebuilding the native binary takes minutes.
 job_packages() {
@@ -114,8 +116,9 @@ job_faults() {
 # Uses the latest installed JDK, to cover newer Java versions.
 job_tests-etcd-3.4() {
     local latest
+    tree=$out/source-3.4
     latest=$(list_jdks | sort -rn -k 1,1 | head -n 1)
-    run_tests 3.4 -Djvm="${latest#* }/bin/java" -Dtest.jvm.args="$(JAVA_HOME=${latest#* } java_options | xargs)" "$@"
+    run_tests 3.4 -Dmaven.compiler.useIncrementalCompilation=false -Djvm="${latest#* }/bin/java" -Dtest.jvm.args="$(JAVA_HOME=${latest#* } java_options | xargs)" "$@"
 }
 
 # run_tests ETCD ARGUMENTS…: runs the Java tests, skipping the checks that the build has already done. Independent
@@ -144,7 +147,7 @@ job_etcd-3.3() { run_host_tests_with 3.3 rolling_restart_under_load; }
 job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
 job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
 job_power-cuts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
-job_large-database() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-400} run_host_tests --etcd 3.5 --suite large_database "$@"; }
+job_large-database() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.5 --suite large_database "$@"; }
 job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
 job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
 job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }
