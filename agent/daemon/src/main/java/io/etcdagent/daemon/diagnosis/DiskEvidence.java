@@ -39,7 +39,7 @@ import java.util.regex.Pattern;
  * @param walError the reason why the WAL could not be read
  * @param databaseIndex the last index that the database file has applied; empty unless etcd is down and has a snapshot
  * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
- * @param storedVoters the voters according to the database file; empty if it is missing or unreadable
+ * @param storedMembers the members according to the database file; empty if it is missing or unreadable
  */
 record DiskEvidence(
         Path directory,
@@ -53,7 +53,7 @@ record DiskEvidence(
         Optional<String> walError,
         OptionalLong databaseIndex,
         Optional<String> databaseCorruption,
-        Set<MemberId> storedVoters) {
+        Set<MemberId> storedMembers) {
 
     enum DirectoryState {
         MISSING,
@@ -377,8 +377,8 @@ record DiskEvidence(
         }
         return disk.mayBeForkedFrom(evidence)
                 ? Optional.of("This member may have writes that the cluster lacks. Fewer than two of the "
-                        + disk.storedVoters.size()
-                        + " voters in its data are still members, as after --force-new-cluster.")
+                        + disk.storedMembers.size()
+                        + " members in its data remain, as after --force-new-cluster.")
                 : Optional.empty();
     }
 
@@ -396,11 +396,11 @@ record DiskEvidence(
      */
     private boolean mayBeForkedFrom(Evidence evidence) {
         List<Member> remaining = evidence.members().stream()
-                .filter(member -> storedVoters.contains(member.id()))
+                .filter(member -> storedMembers.contains(member.id()))
                 .toList();
         Optional<MemberId> owner = walOwner(evidence.cluster());
         // A member that applied its own removal shares the cluster's log up to that entry.
-        if (storedVoters.size() < 2 || (owner.isPresent() && !storedVoters.contains(owner.get()))) {
+        if (storedMembers.size() < 2 || (owner.isPresent() && !storedMembers.contains(owner.get()))) {
             return false;
         }
         return remaining.isEmpty() ? owner.isPresent() : remaining.size() == 1 && !evidence.isLocal(remaining.get(0));

@@ -114,7 +114,7 @@ public final class DiskReader {
                 walError.map(reason -> "Cannot read the WAL: " + reason),
                 etcdDown && snapshotIndex.isPresent() ? readDatabaseIndex(databaseFile) : OptionalLong.empty(),
                 checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty(),
-                readVoters(databaseFile));
+                readMembers(databaseFile));
     }
 
     /** Returns the paths that change when the member's data is replaced or repaired, or its owner changes. */
@@ -139,11 +139,13 @@ public final class DiskReader {
         }
     }
 
-    /** Returns the voters that the database file lists, or none if the file is missing or unreadable. */
-    private static Set<MemberId> readVoters(Path file) {
+    /**
+     * Returns the members that the database file lists, or none if the file is missing or unreadable. Learners are
+     * included, because etcd 3.5.16 does not record their promotion in this file.
+     */
+    private static Set<MemberId> readMembers(Path file) {
         try {
             return MvccStore.read(file, MvccStore::members).value().members().stream()
-                    .filter(member -> !member.learner())
                     .map(member -> MemberId.parse(member.id()))
                     .collect(Collectors.toUnmodifiableSet());
         } catch (IOException | CorruptionException | IllegalArgumentException e) {

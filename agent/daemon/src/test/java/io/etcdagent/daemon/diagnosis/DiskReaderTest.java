@@ -247,6 +247,14 @@ final class DiskReaderTest {
         assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> {}));
     }
 
+    /** In the database file of etcd 3.5.16, a member that has joined or was recovered remains a learner. */
+    @Test
+    void diagnose_forkOfPromotedLearners_requiresDecision() throws IOException {
+        writeWal();
+        writeDatabase("{\"isLearner\":true}", 1, 2, 3);
+        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> cluster.removed(3)));
+    }
+
     @Test
     void diagnose_forkAndMissingWal_requiresDecision() throws IOException {
         writeWal();
@@ -268,10 +276,14 @@ final class DiskReaderTest {
         return diagnose(fixture, Map.of(), new FakeUnit()).findings().get(0).recovery();
     }
 
-    /** Writes a database file that lists these members as voters. */
-    private void writeDatabase(int... voters) throws IOException {
-        List<Entry> members = Arrays.stream(voters)
-                .mapToObj(number -> new Entry(ClusterFixture.id(number).hex(), "{}"))
+    private void writeDatabase(int... numbers) throws IOException {
+        writeDatabase("{}", numbers);
+    }
+
+    /** Writes a database file that lists these members, each with the same attributes. */
+    private void writeDatabase(String attributes, int... numbers) throws IOException {
+        List<Entry> members = Arrays.stream(numbers)
+                .mapToObj(number -> new Entry(ClusterFixture.id(number).hex(), attributes))
                 .toList();
         Files.write(
                 directory.resolve("member/snap/db"),
