@@ -169,8 +169,8 @@ case_run_binary_replaced() {
     write_client_urls http
     boot_host
     expect_healthy
-    on_host host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
-    expect_health "reports the replaced etcd binary" 'binary-replaced +/usr/bin/etcd.*rolling-restart'
+    on_host host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && echo >>/usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
+    expect_health "reports the replaced etcd binary" 'restart-pending +Restart pending: /usr/bin/etcd was replaced.*rolling-restart'
 }
 
 # etcd-io/etcd#12887

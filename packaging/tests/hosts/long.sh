@@ -20,6 +20,26 @@ scenario_rollout_pauses_on_start_failure() {
         assert exits_with 0 ctl "$leader" rollout abort && assert for_each_host remove_hook break
 }
 
+# Configuration management rewrites files and asks for a restart on every run.
+scenario_restart_if_required() {
+    local follower other pid ca=/etc/ssl/etcd/ssl/ca.pem
+    follower=$(first_follower)
+    other=$(other_host "$follower")
+    expected_down=("$follower")
+    assert exits_with 0 ctl "$follower" restart --if-required && assert output_contains 'Restart skipped' || return 1
+    pid=$(main_pid "$follower" etcd)
+    assert on_host "$follower" touch "$ca" "$(settings_file)" && assert restart_agent_with "$follower" && assert await_idle_cluster &&
+        assert exits_with 0 ctl "$follower" restart --if-required && assert test "$(main_pid "$follower" etcd)" = "$pid" || return 1
+    assert on_host "$follower" sh -c "echo >>$ca" && assert await 30 restart_pending_is "$follower" 1 &&
+        assert exits_with 0 ctl "$follower" health && assert output_contains "$ca has changed" || return 1
+    assert exits_with 0 ctl "$other" rolling-restart -y --if-required --settle 0 && assert test "$(main_pid "$follower" etcd)" != "$pid" &&
+        assert await 30 restart_pending_is "$follower" 0 || return 1
+    pid=$(main_pid "$follower" etcd)
+    assert exits_with 0 ctl "$other" rolling-restart -y --if-required && assert test "$(main_pid "$follower" etcd)" = "$pid"
+}
+
+restart_pending_is() { ctl "$1" health >/dev/null && api "$1" /metrics | grep -qx "etcd_agent_restart_pending $2"; }
+
 # The user nobody cannot open the agent's socket, but has a client certificate for etcd.
 scenario_forged_rollout_runs_no_hook() {
     local follower name command id value

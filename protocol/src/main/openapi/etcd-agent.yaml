@@ -1034,7 +1034,7 @@ components:
         id:
           type: string
           description: A stable identifier. New checks may be added.
-          examples: [disk-free, quota-usage, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, binary-replaced, preflight, backup-age, other-cluster]
+          examples: [disk-free, quota-usage, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, backup-age, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         message: { type: string, description: A human-readable result. }
         value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }
@@ -1378,6 +1378,12 @@ components:
             The name of a hook to run while etcd is down. The hook reboot reboots the host if root has allowed it, and
             the operation succeeds once the host and the member are back. With reboot-if-required, nothing is done on a
             host that does not need a reboot.
+        ifRequired:
+          type: boolean
+          default: false
+          description: |
+            Skip the restart unless etcd's binary, settings or CA files have changed since it started. The operation
+            fails if that cannot be determined. Valid only for a restart without a hook.
         settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously. Defaults to 2. }
         dryRun: { type: boolean, default: false, description: Only check the gates. }
         allowOutage: { type: boolean, default: false, description: Accept an outage of a one- or two-member cluster. }
@@ -1556,6 +1562,7 @@ components:
           description: |
             The name of a hook to run on each node while its etcd is down. Valid only for restarts. The hooks reboot and
             reboot-if-required reboot the host.
+        ifRequired: { type: boolean, default: false, description: "Skip members whose binary, settings and CA files are unchanged since they started. Valid only for restarts without a hook." }
         settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously on each member. Defaults to 2. }
         members:
           type: array
@@ -1603,7 +1610,7 @@ components:
 
     RolloutView:
       type: object
-      required: [id, kind, state, message, reason, requestedBy, createdAt, settleMillis, failureBudget, notes, gates, members, revision]
+      required: [id, kind, state, message, reason, requestedBy, createdAt, ifRequired, settleMillis, failureBudget, notes, gates, members, revision]
       properties:
         id: { type: string }
         kind: { $ref: "#/components/schemas/RolloutKind" }
@@ -1615,6 +1622,7 @@ components:
         createdAt: { type: string, format: date-time }
         endedAt: { type: string, format: date-time }
         hook: { type: string, description: The hook that runs on each node while its etcd is down. }
+        ifRequired: { type: boolean, description: Whether members without a pending restart are skipped. }
         settleMillis: { type: integer, format: int64, description: How long the start gates must pass continuously on each member. }
         failureBudget: { type: integer, format: int32, description: The number of members that may fail without pausing the rollout. }
         ifVersionOlderThan: { type: string, description: Members that run this etcd version or a later one are skipped. }

@@ -11,6 +11,8 @@ import org.jspecify.annotations.Nullable;
  *
  * @param reason a one-line reason that is shown to other operators
  * @param hook the name of a hook to run while etcd is down
+ * @param ifRequired whether to skip the restart unless etcd's binary, settings or CA files have changed since it
+ *     started. Not valid with a hook
  * @param settleSeconds how long the start gates must pass continuously. Defaults to 2
  * @param dryRun whether to only check the gates
  * @param allowOutage whether to accept an outage of a one- or two-member cluster
@@ -26,6 +28,7 @@ public record OperationRequest(
         OperationKind kind,
         @Nullable String reason,
         @Nullable String hook,
+        boolean ifRequired,
         @Nullable Double settleSeconds,
         boolean dryRun,
         boolean allowOutage,
@@ -62,6 +65,10 @@ public record OperationRequest(
 
     public OperationRequest withHook(@Nullable String value) {
         return copy(builder -> builder.hook = value);
+    }
+
+    public OperationRequest withIfRequired(boolean value) {
+        return copy(builder -> builder.ifRequired = value);
     }
 
     public OperationRequest withSettleSeconds(@Nullable Double value) {
@@ -111,6 +118,7 @@ public record OperationRequest(
         private final OperationKind kind;
         private @Nullable String reason;
         private @Nullable String hook;
+        private boolean ifRequired;
         private @Nullable Double settleSeconds;
         private boolean dryRun;
         private boolean allowOutage;
@@ -129,6 +137,7 @@ public record OperationRequest(
             Builder builder = new Builder(request.kind);
             builder.reason = request.reason;
             builder.hook = request.hook;
+            builder.ifRequired = request.ifRequired;
             builder.settleSeconds = request.settleSeconds;
             builder.dryRun = request.dryRun;
             builder.allowOutage = request.allowOutage;
@@ -146,6 +155,7 @@ public record OperationRequest(
                     kind,
                     reason,
                     hook,
+                    ifRequired,
                     settleSeconds,
                     dryRun,
                     allowOutage,

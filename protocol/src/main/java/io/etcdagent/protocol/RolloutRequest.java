@@ -20,6 +20,7 @@ public record RolloutRequest(
         @Nullable RolloutKind kind,
         @Nullable String reason,
         @Nullable String hook,
+        boolean ifRequired,
         @Nullable Double settleSeconds,
         @Nullable List<String> members,
         @Nullable String ifVersionOlderThan,
@@ -43,6 +44,10 @@ public record RolloutRequest(
 
     public RolloutRequest withHook(@Nullable String value) {
         return copy(builder -> builder.hook = value);
+    }
+
+    public RolloutRequest withIfRequired(boolean value) {
+        return copy(builder -> builder.ifRequired = value);
     }
 
     public RolloutRequest withSettleSeconds(@Nullable Double value) {
@@ -80,6 +85,7 @@ public record RolloutRequest(
         private final @Nullable RolloutKind kind;
         private @Nullable String reason;
         private @Nullable String hook;
+        private boolean ifRequired;
         private @Nullable Double settleSeconds;
         private @Nullable List<String> members;
         private @Nullable String ifVersionOlderThan;
@@ -95,6 +101,7 @@ public record RolloutRequest(
             Builder builder = new Builder(request.kind);
             builder.reason = request.reason;
             builder.hook = request.hook;
+            builder.ifRequired = request.ifRequired;
             builder.settleSeconds = request.settleSeconds;
             builder.members = request.members;
             builder.ifVersionOlderThan = request.ifVersionOlderThan;
@@ -106,7 +113,16 @@ public record RolloutRequest(
 
         RolloutRequest build() {
             return new RolloutRequest(
-                    kind, reason, hook, settleSeconds, members, ifVersionOlderThan, failureBudget, dryRun, window);
+                    kind,
+                    reason,
+                    hook,
+                    ifRequired,
+                    settleSeconds,
+                    members,
+                    ifVersionOlderThan,
+                    failureBudget,
+                    dryRun,
+                    window);
         }
     }
 }

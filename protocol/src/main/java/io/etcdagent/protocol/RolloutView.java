@@ -27,6 +27,7 @@ public record RolloutView(
         String createdAt,
         @Nullable String endedAt,
         @Nullable String hook,
+        boolean ifRequired,
         long settleMillis,
         int failureBudget,
         @Nullable String ifVersionOlderThan,
@@ -117,6 +118,7 @@ public record RolloutView(
                 .reason(reason)
                 .endedAt(endedAt)
                 .hook(hook)
+                .ifRequired(ifRequired)
                 .settleMillis(settleMillis)
                 .failureBudget(failureBudget)
                 .ifVersionOlderThan(ifVersionOlderThan)
@@ -144,6 +146,7 @@ public record RolloutView(
         private String reason = "";
         private @Nullable String endedAt;
         private @Nullable String hook;
+        private boolean ifRequired;
         private long settleMillis;
         private int failureBudget;
         private @Nullable String ifVersionOlderThan;
@@ -185,6 +188,11 @@ public record RolloutView(
 
         public Builder hook(@Nullable String hook) {
             this.hook = hook;
+            return this;
+        }
+
+        public Builder ifRequired(boolean ifRequired) {
+            this.ifRequired = ifRequired;
             return this;
         }
 
@@ -244,6 +252,7 @@ public record RolloutView(
                     createdAt,
                     endedAt,
                     hook,
+                    ifRequired,
                     settleMillis,
                     failureBudget,
                     ifVersionOlderThan,

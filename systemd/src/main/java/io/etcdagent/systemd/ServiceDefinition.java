@@ -21,6 +21,7 @@ import java.util.stream.Stream;
  * @param group its primary group, or an empty string for the user's default
  * @param supplementaryGroups the groups of {@code SupplementaryGroups=}
  * @param workingDirectory the directory against which relative paths are resolved
+ * @param unitFiles the unit file and its drop-ins
  * @param reloadNeeded whether the unit files have changed since systemd loaded them
  */
 public record ServiceDefinition(
@@ -35,6 +36,7 @@ public record ServiceDefinition(
         String group,
         List<String> supplementaryGroups,
         String workingDirectory,
+        List<String> unitFiles,
         boolean reloadNeeded) {
 
     private static final List<String> PROPERTIES = List.of(
@@ -48,6 +50,8 @@ public record ServiceDefinition(
             "Group",
             "SupplementaryGroups",
             "WorkingDirectory",
+            "FragmentPath",
+            "DropInPaths",
             "NeedDaemonReload");
 
     private static final Pattern COMMAND = Pattern.compile(" argv\\[\\]=(.*?) ; (?:ignore_errors|flags)=");
@@ -88,6 +92,11 @@ public record ServiceDefinition(
                 parseAssignments(lastValue(properties, "SupplementaryGroups")),
                 // Strip the prefix that marks the directory as optional.
                 lastValue(properties, "WorkingDirectory").replaceFirst("^[!-]", ""),
+                Stream.concat(
+                                Stream.of(lastValue(properties, "FragmentPath")),
+                                parseAssignments(lastValue(properties, "DropInPaths")).stream())
+                        .filter(file -> !file.isEmpty())
+                        .toList(),
                 lastValue(properties, "NeedDaemonReload").equals("yes"));
     }
 

@@ -31,6 +31,8 @@ class ServiceDefinitionTest {
                 WorkingDirectory=!/var/tmp
                 User=etcd
                 LoadState=loaded
+                FragmentPath=/usr/lib/systemd/system/etcd.service
+                DropInPaths=/etc/a.conf "/etc/b c.conf"
                 NeedDaemonReload=yes
                 """;
 
@@ -49,6 +51,7 @@ class ServiceDefinitionTest {
                         "",
                         List.of(),
                         "/var/tmp",
+                        List.of("/usr/lib/systemd/system/etcd.service", "/etc/a.conf", "/etc/b c.conf"),
                         true),
                 read(output));
     }
@@ -63,7 +66,19 @@ class ServiceDefinitionTest {
 
         assertEquals(
                 new ServiceDefinition(
-                        ETCD, "not-found", List.of(), List.of(), List.of(), List.of(), 0, "", "", List.of(), "", false),
+                        ETCD,
+                        "not-found",
+                        List.of(),
+                        List.of(),
+                        List.of(),
+                        List.of(),
+                        0,
+                        "",
+                        "",
+                        List.of(),
+                        "",
+                        List.of(),
+                        false),
                 read(output));
     }
 

@@ -85,6 +85,7 @@ final class OperationCommands {
             footer = {
                 "  etcd-agentctl restart --dry-run",
                 "  etcd-agentctl restart --reason 'new certificates'",
+                "  etcd-agentctl restart --if-required",
                 "  etcd-agentctl restart --hook upgrade-etcd --reason 'etcd 3.5.21'",
                 "  etcd-agentctl restart --reboot --reason 'new kernel'"
             })
@@ -99,7 +100,10 @@ final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             return new OperationRunner(ctl)
-                    .run(request(OperationKind.RESTART).withHook(hook.name()).withSettleSeconds(settle.seconds()));
+                    .run(request(OperationKind.RESTART)
+                            .withHook(hook.name())
+                            .withIfRequired(hook.isRestartIfRequired())
+                            .withSettleSeconds(settle.seconds()));
         }
     }
 

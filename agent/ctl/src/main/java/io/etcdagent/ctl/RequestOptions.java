@@ -67,7 +67,7 @@ final class RequestOptions {
         }
     }
 
-    /** The options that select the hook to run while etcd is stopped. */
+    /** The options that select the hook to run while etcd is stopped, and that make the restart conditional. */
     static final class HookOptions {
 
         @Option(
@@ -84,7 +84,10 @@ final class RequestOptions {
                                 + " (see REBOOTS in etcd-agent(8))")
         private boolean reboot;
 
-        @Option(names = "--if-required", description = "With --reboot: skip the host unless it requires a reboot")
+        @Option(
+                names = "--if-required",
+                description = "Skip a member unless etcd's binary, settings or CA files have changed since it started."
+                        + " With --reboot: skip a host unless it requires a reboot")
         private boolean ifRequired;
 
         /** Returns the name of the hook, or null for a plain restart. */
@@ -93,13 +96,18 @@ final class RequestOptions {
             if (reboot && hook != null) {
                 throw CommandException.usage("--hook and --reboot cannot be used together.");
             }
-            if (ifRequired && !reboot) {
-                throw CommandException.usage("--if-required requires --reboot.");
+            if (ifRequired && hook != null) {
+                throw CommandException.usage("--hook and --if-required cannot be used together.");
             }
             if (!reboot) {
                 return hook;
             }
             return ifRequired ? OperationRequest.REBOOT_IF_REQUIRED : OperationRequest.REBOOT;
+        }
+
+        /** Returns whether to restart only a member with a pending restart. A conditional reboot is a hook instead. */
+        boolean isRestartIfRequired() {
+            return ifRequired && !reboot;
         }
     }
 }

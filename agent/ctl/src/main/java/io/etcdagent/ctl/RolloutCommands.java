@@ -42,6 +42,7 @@ final class RolloutCommands {
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",
                 "  etcd-agentctl rolling-restart --reason 'new certificates'",
+                "  etcd-agentctl rolling-restart --if-required --yes",
                 "  etcd-agentctl rolling-restart --hook upgrade-etcd --reason 'etcd 3.5.21'",
                 "  etcd-agentctl rolling-restart --reboot --if-required --reason 'new kernel'"
             })
@@ -98,6 +99,7 @@ final class RolloutCommands {
             RolloutRequest request = RolloutRequest.of(RolloutKind.RESTART)
                     .withReason(reason.text())
                     .withHook(hook.name())
+                    .withIfRequired(hook.isRestartIfRequired())
                     .withSettleSeconds(settle.seconds())
                     .withMembers(parseMembers())
                     .withIfVersionOlderThan(ifVersionOlderThan)

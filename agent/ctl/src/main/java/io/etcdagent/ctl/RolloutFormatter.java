@@ -210,6 +210,7 @@ final class RolloutFormatter {
 
     private static String formatRequest(RolloutView rollout) {
         String options = prefixed(" --hook ", rollout.hook())
+                + (rollout.ifRequired() ? " --if-required" : "")
                 + prefixed(" --if-version-older-than ", rollout.ifVersionOlderThan())
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
         return "Requested at " + rollout.createdAt() + " by " + rollout.requestedBy() + prefixed(" with", options)
@@ -338,6 +339,9 @@ final class RolloutFormatter {
             command.addFlag("--reboot");
         } else {
             command.addFlag("--reboot").addFlag("--if-required");
+        }
+        if (rollout.ifRequired()) {
+            command.addFlag("--if-required");
         }
         if (rollout.settleMillis() != OperationRequest.settleTime(null).toMillis()) {
             command.addOption(

@@ -46,6 +46,7 @@ final class RequestTest extends CtlFixture {
                                 .withHook("upgrade")
                                 .withSettleSeconds(2.0)
                                 .withOverrides(List.of("no-alarm"))),
+                arguments("restart --if-required", restart.withIfRequired(true)),
                 arguments("restart --reboot", restart.withHook("reboot")),
                 arguments(
                         "restart --reboot --if-required --dry-run",
@@ -85,6 +86,9 @@ final class RequestTest extends CtlFixture {
                                 .withKeepRevisions(1000L)
                                 .withReason("test")),
                 arguments("rolling-restart --dry-run", rollingRestart.withDryRun(true)),
+                arguments(
+                        "rolling-restart --if-required --dry-run",
+                        rollingRestart.withIfRequired(true).withDryRun(true)),
                 arguments(
                         "rolling-restart -y --detach --window 'Sat 02:00-05:00' --reason test",
                         rollingRestart.withWindow("Sat 02:00-05:00").withReason("test")),

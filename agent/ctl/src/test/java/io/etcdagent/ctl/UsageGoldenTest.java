@@ -28,7 +28,7 @@ final class UsageGoldenTest extends CtlFixture {
             "unlock op-7 --reason= --force",
             "restart --override no-alarm",
             "restart --hook upgrade --reboot",
-            "restart --if-required",
+            "restart --hook upgrade-etcd --if-required",
             "restart --settle soon",
             "restart --timeout -1s",
             "stop --override no-alarm",

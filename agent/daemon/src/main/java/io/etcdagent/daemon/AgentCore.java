@@ -32,6 +32,7 @@ import io.etcdagent.daemon.operation.replace.RebuildProcedure;
 import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
+import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
@@ -39,6 +40,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport;
 import java.util.List;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * The components that decide when a member is stopped and started: {@link ClusterServices} (health checks, restart
@@ -53,10 +55,12 @@ public final class AgentCore implements AutoCloseable {
      * Gives recovery, rebuild and maintenance operations access to the local member's data.
      *
      * @param diagnosis diagnoses the local member from an observation
+     * @param pendingRestart checks whether etcd has to restart to pick up a change
      * @param highWater returns the highest log position observed in a cluster
      */
     public record DataAccess(
             Function<HealthObservation, DiagnosisReport> diagnosis,
+            Supplier<PendingRestart> pendingRestart,
             MemberData memberData,
             StagingEtcd stagingEtcd,
             PeerCheck peerCheck,
@@ -116,6 +120,7 @@ public final class AgentCore implements AutoCloseable {
                 connections,
                 config::endpoint,
                 () -> host.preflight().check(cluster.latestView()),
+                data.pendingRestart(),
                 data.diagnosis(),
                 cluster::configuredMember,
                 cluster::localNode);

@@ -28,6 +28,7 @@ import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
+import io.etcdagent.daemon.preflight.PendingRestartCheck;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.DataDirectory;
@@ -59,6 +60,7 @@ final class HostServices implements AgentCore.Extension {
     private final NewConnectionProbe newConnections;
     private final ConnectivityMonitor connectivity;
     private final NodeMonitor nodeMonitor;
+    private final PendingRestartCheck pendingRestart;
     private final PreflightMonitor preflightMonitor;
     private final Diagnostics diagnostics;
     private final DiskSpaceReports diskSpace;
@@ -124,7 +126,13 @@ final class HostServices implements AgentCore.Extension {
                 config.thresholds(),
                 platform.nodeCheckInterval(),
                 time);
-        preflightMonitor = new PreflightMonitor(this::runPreflight, cluster::latestView, time);
+        pendingRestart = new PendingRestartCheck(
+                host.unit(),
+                () -> platform.readNextStart(config.unit()),
+                platform::readProcess,
+                state.directory(),
+                time);
+        preflightMonitor = new PreflightMonitor(this::runPreflight, pendingRestart::check, cluster::latestView, time);
         diagnostics = new Diagnostics(
                 host.identity(),
                 host.unit(),
@@ -193,6 +201,7 @@ final class HostServices implements AgentCore.Extension {
     AgentCore.DataAccess newDataAccess() {
         return new AgentCore.DataAccess(
                 diagnostics::diagnose,
+                pendingRestart::check,
                 new MemberData(dataDirectory(), state.directory()),
                 new StagingEtcd(
                         () -> platform.readNextStart(config.unit()), config.member(), platform.processLauncher()),
@@ -262,7 +271,11 @@ final class HostServices implements AgentCore.Extension {
                 (view, unit, onDemand) -> onDemand ? recheckRollbacks(view, unit) : view,
                 (view, unit, onDemand) -> switchToRestoredCluster(otherClusters.annotate(view)),
                 (view, unit, onDemand) -> newConnections.apply(view, onDemand),
-                (view, unit, onDemand) -> connectivity.annotate(view));
+                (view, unit, onDemand) -> connectivity.annotate(view),
+                (view, unit, onDemand) -> {
+                    preflightMonitor.onHealthCheck(view, unit);
+                    return view;
+                });
     }
 
     @Override

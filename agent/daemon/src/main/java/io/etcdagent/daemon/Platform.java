@@ -9,6 +9,7 @@ import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.etcd.Network;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.rollout.ClusterKey;
@@ -164,6 +165,10 @@ public class Platform {
     /** Returns how long a thread may make no progress before the watchdog considers it stalled. */
     Duration stallTimeout() {
         return Watchdog.STALL_TIMEOUT;
+    }
+
+    protected EtcdProcessInfo readProcess(long pid) throws IOException {
+        return EtcdProcessInfo.read(pid, time());
     }
 
     protected ProcessLauncher processLauncher() {

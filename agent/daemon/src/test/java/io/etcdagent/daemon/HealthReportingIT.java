@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.checks.Check;
+import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.DiagnosisId;
@@ -49,7 +50,9 @@ final class HealthReportingIT {
     void healthyCluster_isReportedInHealthDiagnosisAndMetrics(TestAgents agents) throws Exception {
         TestAgent agent = agents.get(0);
         assertEquals(
-                Stream.concat(Arrays.stream(Check.values()).map(Check::id), Stream.of(PreflightReport.CHECK_ID))
+                Stream.concat(
+                                Arrays.stream(Check.values()).map(Check::id),
+                                Stream.of(PreflightReport.CHECK_ID, PendingRestart.CHECK_ID))
                         .toList(),
                 agent.client().freshHealth().checks().stream()
                         .map(CheckView::id)

@@ -89,6 +89,10 @@ final class InvalidValuesIT {
                 argumentSet("ID of another key", ROLLOUT.replace("\"r1\"", "\"current\"")),
                 argumentSet("hook", ROLLOUT.replace("\"notes\"", "\"hook\":\"../x\",\"notes\"")),
                 argumentSet("window", ROLLOUT.replace("\"view\"", "\"window\":\"never\",\"view\"")),
+                argumentSet(
+                        "conditional hook",
+                        ROLLOUT.replace(
+                                "\"settleMillis\":0", "\"hook\":\"patch\",\"ifRequired\":true,\"settleMillis\":0")),
                 argumentSet("settle time", ROLLOUT.replace("\"settleMillis\":0", "\"settleMillis\":-1")),
                 argumentSet("empty notice", ROLLOUT.replace("\"notes\"", "\"notice\":{},\"notes\"")),
                 argumentSet("NUL in the requester", ROLLOUT.replace("(root)", "\\u0000")));

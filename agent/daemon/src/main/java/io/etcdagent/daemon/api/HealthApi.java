@@ -120,7 +120,7 @@ public final class HealthApi implements AgentApi.Health {
     @Override
     public HealthReport health() {
         List<CheckView> checks = Stream.of(
-                        nodeMonitor.checks().stream(), preflight.latestCheck().stream(), backups.check().stream())
+                        nodeMonitor.checks().stream(), preflight.latestChecks().stream(), backups.check().stream())
                 .flatMap(Function.identity())
                 .toList();
         CachedDisruption cached = sharedState.disruption();

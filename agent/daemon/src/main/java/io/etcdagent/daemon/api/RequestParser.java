@@ -6,6 +6,7 @@ import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Request;
 import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.daemon.storage.Sha256;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.OperationKind;
@@ -18,8 +19,6 @@ import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
@@ -48,6 +47,7 @@ final class RequestParser {
         OperationRequest operation = read(request, OperationRequest.class);
         checkReason(operation.reason());
         checkHook(operation.hook());
+        checkIfRequired(operation.ifRequired(), operation.kind() == OperationKind.RESTART, operation.hook());
         checkSettleSeconds(operation.settleSeconds());
         // Whether the named gates can be overridden is checked later.
         require(
@@ -88,6 +88,7 @@ final class RequestParser {
         RolloutRequest rollout = read(request, RolloutRequest.class);
         checkReason(rollout.reason());
         checkHook(rollout.hook());
+        checkIfRequired(rollout.ifRequired(), rollout.kind() != RolloutKind.DEFRAGMENT, rollout.hook());
         checkSettleSeconds(rollout.settleSeconds());
         require(
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
@@ -141,12 +142,7 @@ final class RequestParser {
     }
 
     private static String digest(String text) {
-        try {
-            byte[] digest = MessageDigest.getInstance("SHA-256").digest(text.getBytes(StandardCharsets.UTF_8));
-            return HexFormat.of().formatHex(digest);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("SHA-256 is not available", e);
-        }
+        return HexFormat.of().formatHex(Sha256.newDigest().digest(text.getBytes(StandardCharsets.UTF_8)));
     }
 
     private static <T extends Record> T read(Request request, Class<T> type) throws ApiException {
@@ -172,6 +168,13 @@ final class RequestParser {
                 FieldRules.isHookName(hook),
                 "\"hook\" must name a file in /etc/etcd-agent/hooks.d. Names consist of lowercase letters, digits,"
                         + " dots, underscores and hyphens, and start with a letter or a digit.");
+    }
+
+    private static void checkIfRequired(boolean ifRequired, boolean isRestart, @Nullable String hook)
+            throws ApiException {
+        require(
+                !ifRequired || (isRestart && hook == null),
+                "\"ifRequired\" is only valid for a restart without a hook.");
     }
 
     private static void checkSettleSeconds(@Nullable Double seconds) throws ApiException {

@@ -49,11 +49,7 @@ public enum Check {
             Unit.PERCENT,
             "80%",
             "Without free file descriptors, etcd cannot accept connections or create WAL segments. etcd itself"
-                    + " warns at 80%."),
-    BINARY_REPLACED(
-            Unit.COUNT,
-            "0",
-            "The next start of etcd, even after a crash or reboot, would be an unplanned upgrade of one member.");
+                    + " warns at 80%.");
 
     private static final String OFF = "off";
 
@@ -112,11 +108,6 @@ public enum Check {
     /** Returns the explanation of the default threshold. */
     public String rationale() {
         return rationale;
-    }
-
-    /** Returns whether the threshold can be changed or the check disabled. */
-    boolean isConfigurable() {
-        return this != BINARY_REPLACED;
     }
 
     /**

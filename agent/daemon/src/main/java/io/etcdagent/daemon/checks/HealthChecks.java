@@ -66,9 +66,6 @@ public record HealthChecks(
     /** The number of file descriptors that etcd reserves for internal use and does not offer to clients. */
     private static final long RESERVED_FILE_DESCRIPTORS = 150;
 
-    /** The suffix of {@code /proc/PID/exe} when the executable has been deleted (proc(5)). */
-    private static final String DELETED_SUFFIX = " (deleted)";
-
     private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
 
     /** Thrown when a check cannot be evaluated. The message states the reason. */
@@ -109,7 +106,6 @@ public record HealthChecks(
                 case RAFT_LAG -> raftLag();
                 case CERTIFICATE_EXPIRY -> certificateExpiry();
                 case OPEN_FILES -> openFiles();
-                case BINARY_REPLACED -> binaryReplaced();
             };
         } catch (NoResultException e) {
             return view(check, CheckState.UNKNOWN, "No result: " + e.getMessage() + ".", null, null);
@@ -136,7 +132,7 @@ public record HealthChecks(
                 state,
                 message,
                 value,
-                check.isConfigurable() ? thresholds.get(check) : null,
+                thresholds.get(check),
                 check.unit(),
                 check.rationale(),
                 state == CheckState.WARNING || state == CheckState.CRITICAL ? remedy : null);
@@ -356,21 +352,6 @@ public record HealthChecks(
                         + ").",
                 "Set LimitNOFILE=65536 in the unit's [Service] section (systemctl edit etcd), then run"
                         + " 'etcd-agentctl restart'. To list the connected clients, run: ss -tnp 'sport = :2379'");
-    }
-
-    /** Detects that the executable was replaced on disk, for example by a package upgrade. */
-    private CheckView binaryReplaced() throws NoResultException {
-        String executable = process().executable();
-        boolean replaced = executable.endsWith(DELETED_SUFFIX);
-        return evaluate(
-                Check.BINARY_REPLACED,
-                replaced ? 1 : 0,
-                false,
-                replaced
-                        ? executable.substring(0, executable.length() - DELETED_SUFFIX.length())
-                                + " was replaced after etcd started. The next start will run the new binary."
-                        : "The running etcd binary matches the one on disk.",
-                "Restart all members to run the new binary: etcd-agentctl rolling-restart");
     }
 
     /** Returns the latest measurement, or throws if it is missing or stale. */

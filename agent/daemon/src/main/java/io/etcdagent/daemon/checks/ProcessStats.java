@@ -10,11 +10,10 @@ import java.util.stream.Stream;
 /**
  * Process information from proc(5), which is available even if etcd no longer accepts connections.
  *
- * @param executable the target of {@code /proc/PID/exe}
  * @param openFiles the number of open file descriptors
  * @param maxOpenFiles the soft limit on open file descriptors
  */
-public record ProcessStats(String executable, long openFiles, long maxOpenFiles) {
+public record ProcessStats(long openFiles, long maxOpenFiles) {
 
     private static final String LIMIT_PREFIX = "Max open files";
 
@@ -22,7 +21,6 @@ public record ProcessStats(String executable, long openFiles, long maxOpenFiles)
     public static Optional<ProcessStats> read(long pid) {
         Path process = Path.of("/proc", Long.toString(pid));
         try (Stream<Path> files = Files.list(process.resolve("fd"))) {
-            String executable = Files.readSymbolicLink(process.resolve("exe")).toString();
             String limit = Files.readAllLines(process.resolve("limits"), StandardCharsets.ISO_8859_1).stream()
                     .filter(line -> line.startsWith(LIMIT_PREFIX))
                     .findFirst()
@@ -31,7 +29,7 @@ public record ProcessStats(String executable, long openFiles, long maxOpenFiles)
                     .strip();
             String softLimit = limit.substring(0, limit.indexOf(' '));
             long maxOpenFiles = softLimit.equals("unlimited") ? Long.MAX_VALUE : Long.parseLong(softLimit);
-            return Optional.of(new ProcessStats(executable, files.count(), maxOpenFiles));
+            return Optional.of(new ProcessStats(files.count(), maxOpenFiles));
         } catch (IOException e) {
             return Optional.empty();
         }

@@ -134,6 +134,12 @@ public record ConfigFile(
                 .emitToString(new Serialize(dumpSettings).serializeOne(root).iterator());
     }
 
+    /** Returns the content without comments and bootstrap settings, which have no effect on a member with data. */
+    public String effectiveText() {
+        return rewrite(
+                topLevelKeys.stream().filter(EtcdSettings::isBootstrapSetting).collect(Collectors.toSet()), "");
+    }
+
     private static List<NodeTuple> entries(String yaml) {
         Optional<Node> root = new Compose(LoadSettings.builder().build()).composeString(yaml);
         return root.isPresent() && root.get() instanceof MappingNode mapping ? mapping.getValue() : List.of();

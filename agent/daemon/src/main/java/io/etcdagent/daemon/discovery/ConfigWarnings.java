@@ -10,17 +10,10 @@ import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Finds problems in the local etcd's settings and certificates. Performs no I/O. */
 public final class ConfigWarnings {
-
-    /**
-     * Matches the bootstrap settings. A member with data ignores them, and a recovered member runs with different
-     * values than its unit has.
-     */
-    private static final Pattern BOOTSTRAP_SETTING = Pattern.compile("initial-.*|discovery.*");
 
     private static final Pattern LOOPBACK = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1\\]|\\[0:0:0:0:0:0:0:1\\]");
 
@@ -85,11 +78,7 @@ public final class ConfigWarnings {
     }
 
     private static List<String> describeChanges(EtcdSettings runningSettings, EtcdSettings nextSettings) {
-        return Stream.concat(runningSettings.names().stream(), nextSettings.names().stream())
-                .distinct()
-                .sorted()
-                .filter(name -> !BOOTSTRAP_SETTING.matcher(name).matches())
-                .filter(name -> !formatValue(runningSettings, name).equals(formatValue(nextSettings, name)))
+        return runningSettings.findChanges(nextSettings).stream()
                 .map(name -> EtcdSettings.isPrintable(name)
                         ? name + " is " + formatValue(runningSettings, name) + " and will be "
                                 + formatValue(nextSettings, name)

@@ -24,6 +24,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -111,22 +112,32 @@ public final class EtcdDiscovery {
         List<ConfigProblem> unreadableFiles = new ArrayList<>();
         EtcdCommand command = buildCommand(service, errors, unreadableFiles).unwrap();
         Optional<EtcdCommand> process = readRunningCommand(service, command, new ArrayList<>());
-        if (process.isPresent() && String.join(" ", process.get().argv()).equals(String.join(" ", command.argv()))) {
-            // systemctl prints arguments without quotes, so only the process shows which of them contain spaces.
+        if (process.isPresent() && joinArguments(process.get()).equals(joinArguments(command))) {
+            // systemctl prints arguments without quotes, so only the process shows which are empty or contain spaces.
             command = new EtcdCommand(process.get().argv(), command.origin(), command.environment(), command.script());
         }
         Path directory = workingDirectory(service);
         Optional<ConfigFile> file = readConfigFile(unit.value(), command, directory, errors);
+        Optional<ConfigFile> runningFile =
+                process.isPresent() ? readConfigFile(unit.value(), process.get(), directory, new ArrayList<>()) : file;
         return new NextStart(
                 unit.value(),
                 command,
                 settings(command, directory, file),
                 file,
-                process.map(running -> settings(unit.value(), running, directory, new ArrayList<>())),
+                process.map(running -> settings(running, directory, runningFile)),
+                new NextStart.Sources(
+                        service.unitFiles().stream().map(Path::of).toList(),
+                        listEnvironmentFiles(service),
+                        runningFile),
                 service.runsAsRoot() ? Optional.empty() : Optional.of(service.user()),
                 service.reloadNeeded() && !isReloadNeededGlobally(),
                 errors,
                 unreadableFiles);
+    }
+
+    private static String joinArguments(EtcdCommand command) {
+        return command.argv().stream().filter(argument -> !argument.isEmpty()).collect(Collectors.joining(" "));
     }
 
     /**
@@ -192,6 +203,21 @@ public final class EtcdDiscovery {
         content.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in " + file)));
     }
 
+    /** Returns the environment files that may exist. A glob that cannot be expanded is returned as it is. */
+    private static List<Path> listEnvironmentFiles(ServiceDefinition service) {
+        List<Path> files = new ArrayList<>();
+        for (EnvironmentFileEntry entry : service.environmentFiles()) {
+            List<ConfigProblem> problems = new ArrayList<>();
+            resolveFiles(entry, problems).stream()
+                    .filter(file -> !Files.notExists(file))
+                    .forEach(files::add);
+            if (!problems.isEmpty()) {
+                files.add(Path.of(entry.path()));
+            }
+        }
+        return files;
+    }
+
     /** Resolves one EnvironmentFile= entry. A glob expands to all matching files, sorted by name. */
     private static List<Path> resolveFiles(EnvironmentFileEntry entry, List<ConfigProblem> problems) {
         Path path = Path.of(entry.path());
@@ -240,10 +266,9 @@ public final class EtcdDiscovery {
     private Optional<List<String>> readProcFile(long pid, String file) {
         try {
             String text = Files.readString(proc.resolve(Long.toString(pid)).resolve(file), StandardCharsets.UTF_8);
-            List<String> entries = Stream.of(text.split("\0", -1))
-                    .filter(entry -> !entry.isEmpty())
-                    .toList();
-            return entries.isEmpty() ? Optional.empty() : Optional.of(entries);
+            return text.isEmpty()
+                    ? Optional.empty()
+                    : Optional.of(List.of(text.replaceFirst("\0$", "").split("\0", -1)));
         } catch (IOException e) {
             return Optional.empty();
         }

@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** etcd's settings by flag name, each with its source. An empty value counts as unset, so etcd's default applies. */
@@ -35,6 +36,12 @@ public final class EtcdSettings {
             + "|(?:peer-)?(?:client-)?(?:cert-file|key-file|trusted-ca-file|crl-file|cert-auth|auto-tls)"
             + "|cipher-suites|tls-(?:min|max)-version|initial-corrupt-check|corrupt-check-time|feature-gates"
             + "|logger|log-(?:level|format|outputs?)|debug|metrics|proxy|v2-deprecation)");
+
+    /**
+     * Matches the bootstrap settings. A member with data ignores them, and a recovered member runs with different
+     * values than its unit has.
+     */
+    private static final Pattern BOOTSTRAP_SETTING = Pattern.compile("initial-.*|discovery.*");
 
     private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "[::]");
     private static final Set<String> TRUE_VALUES = Set.of("true", "1", "t", "y", "yes", "on");
@@ -129,6 +136,22 @@ public final class EtcdSettings {
     /** Returns the names of all settings that are present. */
     public Set<String> names() {
         return values.keySet();
+    }
+
+    /** Returns the sorted names of the settings that have another value in {@code next}, except for bootstrap settings. */
+    public List<String> findChanges(EtcdSettings next) {
+        return Stream.concat(names().stream(), next.names().stream())
+                .distinct()
+                .sorted()
+                .filter(name -> !isBootstrapSetting(name))
+                .filter(name -> !get(name)
+                        .map(SourcedValue::value)
+                        .equals(next.get(name).map(SourcedValue::value)))
+                .toList();
+    }
+
+    static boolean isBootstrapSetting(String name) {
+        return BOOTSTRAP_SETTING.matcher(name).matches();
     }
 
     /** Returns whether the value of a setting may appear in messages and logs. */

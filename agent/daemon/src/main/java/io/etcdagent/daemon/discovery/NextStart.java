@@ -14,6 +14,7 @@ import java.util.Optional;
  * @param command the command line of etcd, or of a wrapper whose effect is unknown
  * @param configFile empty if etcd has none or it is unreadable
  * @param runningSettings the settings of the running process; empty if there is none or it is not visible
+ * @param sources the files from which the command and the settings come
  * @param user the user that the unit runs as; empty for root
  * @param reloadNeeded whether the unit's files have changed since systemd loaded them
  * @param errors the problems that will prevent the start, such as a missing environment file
@@ -25,10 +26,21 @@ public record NextStart(
         EtcdSettings settings,
         Optional<ConfigFile> configFile,
         Optional<EtcdSettings> runningSettings,
+        Sources sources,
         Optional<String> user,
         boolean reloadNeeded,
         List<ConfigProblem> errors,
         List<ConfigProblem> unreadableFiles) {
+
+    /**
+     * The files that define how etcd starts.
+     *
+     * @param unitFiles the unit file and its drop-ins
+     * @param environmentFiles the unit's environment files, including those that the agent cannot read
+     * @param configFile the current content of the config file that the running etcd names, which a wrapper may have
+     *     chosen. If the process is not visible, that of the next start
+     */
+    public record Sources(List<Path> unitFiles, List<Path> environmentFiles, Optional<ConfigFile> configFile) {}
 
     /** systemd's search path for a program without a directory (systemd.service(5)). */
     private static final List<String> SEARCH_PATH =
@@ -42,6 +54,16 @@ public record NextStart(
                 .filter(Files::exists)
                 .findFirst()
                 .orElse(fileSystem.getPath(command.program()));
+    }
+
+    /** Returns the scripts on the command line of a wrapper. */
+    public List<Path> wrapperScripts() {
+        return command.isEtcd()
+                ? List.of()
+                : command.argv().stream()
+                        .map(settings.workingDirectory()::resolve)
+                        .filter(file -> Files.isRegularFile(file) && EtcdCommand.isScript(file))
+                        .toList();
     }
 
     /** Returns whether {@link #settings} is known to contain every setting that etcd will receive. */

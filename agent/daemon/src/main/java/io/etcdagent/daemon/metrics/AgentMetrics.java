@@ -22,6 +22,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.HealthReport;
@@ -135,6 +136,9 @@ public final class AgentMetrics {
         for (CheckView check : report.checks()) {
             for (CheckState state : CheckState.values()) {
                 page.put("etcd_agent_check_state", check.state() == state, check.id(), state.wireName());
+            }
+            if (check.id().equals(PendingRestart.CHECK_ID) && check.state() != CheckState.UNKNOWN) {
+                page.put("etcd_agent_restart_pending", check.state() != CheckState.OK);
             }
         }
         page.put(

@@ -29,6 +29,8 @@ public record Metric(String type, String name, List<String> labels, String help)
                 1 for the verdict of this node, including its unit and member, otherwise 0.
             gauge etcd_agent_unit_active
                 1 if the local etcd unit is active.
+            gauge etcd_agent_restart_pending
+                1 if etcd's binary, settings or CA files have changed since it started. Absent if that is unknown.
             gauge etcd_agent_cluster_members{role}
                 Number of members by role (voter or learner).
             gauge etcd_agent_cluster_quorum_members

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -19,6 +20,7 @@ public final class LocalEtcd {
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
     private final Supplier<PreflightReport> preflight;
+    private final Supplier<PendingRestart> pendingRestart;
     private final Function<HealthObservation, DiagnosisReport> diagnosis;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
@@ -28,6 +30,7 @@ public final class LocalEtcd {
             EtcdConnections connections,
             Supplier<URI> endpoint,
             Supplier<PreflightReport> preflight,
+            Supplier<PendingRestart> pendingRestart,
             Function<HealthObservation, DiagnosisReport> diagnosis,
             Supplier<Optional<ConfiguredMember>> configuredMember,
             Supplier<Optional<LocalNode>> node) {
@@ -35,6 +38,7 @@ public final class LocalEtcd {
         this.connections = connections;
         this.endpoint = endpoint;
         this.preflight = preflight;
+        this.pendingRestart = pendingRestart;
         this.diagnosis = diagnosis;
         this.configuredMember = configuredMember;
         this.node = node;
@@ -56,6 +60,11 @@ public final class LocalEtcd {
     /** Checks whether the next start of etcd is safe. Calls systemd and reads the data directory. */
     public PreflightReport runPreflight() {
         return preflight.get();
+    }
+
+    /** Checks whether etcd has to restart to pick up a change. Calls systemd and reads etcd's settings. */
+    PendingRestart checkPendingRestart() {
+        return pendingRestart.get();
     }
 
     public DiagnosisReport diagnose(HealthObservation observation) {

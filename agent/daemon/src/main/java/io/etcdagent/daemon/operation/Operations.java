@@ -380,7 +380,9 @@ public final class Operations implements AutoCloseable {
 
     /** Returns whether the gates can be evaluated before the request becomes an operation. Does not block. */
     public boolean hasAdmissionGates(OperationRequest request) {
-        return procedures.get(request.kind()).admissionGates().isPresent();
+        // A restart that is not required is skipped regardless of the gates.
+        return !request.ifRequired()
+                && procedures.get(request.kind()).admissionGates().isPresent();
     }
 
     /**

@@ -38,7 +38,7 @@ public final class Procedures {
                 localEtcd,
                 restartOverrides,
                 gates,
-                run -> new RestartOperation(run, gates, lifecycle, hookRunner)));
+                run -> new RestartOperation(run, gates, localEtcd, lifecycle, hookRunner)));
         register(new BuiltInProcedure(
                 OperationKind.REBOOT_LOCK,
                 localEtcd,

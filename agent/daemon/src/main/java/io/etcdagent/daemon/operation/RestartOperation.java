@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -11,14 +12,21 @@ import org.jspecify.annotations.Nullable;
 final class RestartOperation extends Operation {
 
     private final OperationGates gates;
+    private final LocalEtcd localEtcd;
     private final MemberLifecycle lifecycle;
     private final HookRunner hookRunner;
     private final SafeStop stop;
     private final @Nullable String hook;
 
-    RestartOperation(OperationRun run, OperationGates gates, MemberLifecycle lifecycle, HookRunner hookRunner) {
+    RestartOperation(
+            OperationRun run,
+            OperationGates gates,
+            LocalEtcd localEtcd,
+            MemberLifecycle lifecycle,
+            HookRunner hookRunner) {
         super(run);
         this.gates = gates;
+        this.localEtcd = localEtcd;
         this.lifecycle = lifecycle;
         this.hookRunner = hookRunner;
         this.stop = lifecycle.newStop(run, gates);
@@ -58,19 +66,36 @@ final class RestartOperation extends Operation {
         return findEarlyResult().orElseGet(() -> dryRun(gates));
     }
 
-    /** Returns the final result if the hook has nothing to do or cannot be checked, and empty otherwise. */
+    /** Returns the final result if a conditional restart has nothing to do or cannot be checked, and empty otherwise. */
     private Optional<OperationResult> findEarlyResult() {
+        if (run.request().ifRequired()) {
+            return skipUnlessPending();
+        }
         if (hook == null) {
             return Optional.empty();
         }
         try {
-            Notice skipped = Notice.of("Restart skipped. " + OperationKind.RESTART.noChangeMessage());
-            return hookRunner
-                    .hooks()
-                    .skipReason(hook)
-                    .map(reason -> OperationResult.skipped(skipped.withDetail(reason)));
+            return hookRunner.hooks().skipReason(hook).map(RestartOperation::skipped);
         } catch (UnitException e) {
             return Optional.of(OperationAbortedException.failed(e).toResult(OperationKind.RESTART));
         }
+    }
+
+    private Optional<OperationResult> skipUnlessPending() {
+        PendingRestart pending = localEtcd.checkPendingRestart();
+        if (pending.isPending()) {
+            run.reportProgress(pending.describe());
+            return Optional.empty();
+        }
+        return Optional.of(pending.error()
+                .map(error -> OperationAbortedException.failed(
+                                error.asCauseOf("Cannot determine whether a restart is required."))
+                        .toResult(OperationKind.RESTART))
+                .orElseGet(() -> skipped(pending.describe())));
+    }
+
+    private static OperationResult skipped(String reason) {
+        return OperationResult.skipped(Notice.of("Restart skipped. " + OperationKind.RESTART.noChangeMessage())
+                .withDetail(reason));
     }
 }

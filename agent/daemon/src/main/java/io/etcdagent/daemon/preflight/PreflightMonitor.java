@@ -3,6 +3,7 @@ package io.etcdagent.daemon.preflight;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import java.time.Duration;
@@ -15,7 +16,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Runs the preflight periodically for the health report and the metrics, so that problems are found before a crash or a
- * reboot triggers the next start. Uses its own thread because health must be reported even if etcd's disk hangs.
+ * reboot triggers the next start. Also checks for a pending restart. Uses its own thread because health must be
+ * reported even if etcd's disk hangs.
  */
 public final class PreflightMonitor implements AutoCloseable {
 
@@ -35,15 +37,28 @@ public final class PreflightMonitor implements AutoCloseable {
     private static final int MAX_PENDING_REFRESHES = 100;
 
     private final Supplier<PreflightReport> preflight;
+    private final Supplier<PendingRestart> pendingRestart;
     private final Supplier<ClusterView> cluster;
+    private final Time time;
     private final Loop loop;
     private final AtomicReference<List<Time.Signal>> pendingRefreshes = new AtomicReference<>(List.of());
-    private volatile @Nullable CheckView latestCheck;
+    private volatile @Nullable CheckView preflightCheck;
+    private volatile @Nullable CheckView pendingRestartCheck;
+
+    /** The last invocation whose member responded. Null before the first health check. Confined to its thread. */
+    private @Nullable String servingInvocationId;
+
     private boolean firstPoll = true;
 
-    public PreflightMonitor(Supplier<PreflightReport> preflight, Supplier<ClusterView> cluster, Time time) {
+    public PreflightMonitor(
+            Supplier<PreflightReport> preflight,
+            Supplier<PendingRestart> pendingRestart,
+            Supplier<ClusterView> cluster,
+            Time time) {
+        this.pendingRestart = pendingRestart;
         this.preflight = preflight;
         this.cluster = cluster;
+        this.time = time;
         this.loop = new Loop("preflight", this::poll, time);
     }
 
@@ -58,8 +73,10 @@ public final class PreflightMonitor implements AutoCloseable {
         if (skip) {
             return INITIAL_DELAY;
         }
+        // After a change, the preflight has to run etcd and may take longer than a request waits.
+        pendingRestartCheck = pendingRestart.get().toView();
         CheckView view = toView(preflight.get(), cluster.get());
-        latestCheck = view;
+        preflightCheck = view;
         requests.forEach(Time.Signal::raise);
         return switch (view.state()) {
             case OK -> CHECK_INTERVAL;
@@ -80,9 +97,25 @@ public final class PreflightMonitor implements AutoCloseable {
         loop.wake();
     }
 
-    /** Returns the {@code preflight} health check, or empty until the first preflight has completed. */
-    public Optional<CheckView> latestCheck() {
-        return Optional.ofNullable(latestCheck);
+    /**
+     * Requests a check once a new invocation of etcd responds. That clears a pending restart, and records the baseline
+     * before the files are likely to be touched. Must be called after each health check.
+     */
+    public void onHealthCheck(ClusterView view, Optional<UnitState> unit) {
+        Optional<String> invocationId = unit.flatMap(UnitState::invocationId)
+                .filter(id -> view.localId().flatMap(view::status).isPresent());
+        if (servingInvocationId == null) {
+            servingInvocationId = invocationId.orElse("");
+        } else if (invocationId.isPresent() && !invocationId.get().equals(servingInvocationId)) {
+            servingInvocationId = invocationId.get();
+            refresh(time.signal());
+        }
+    }
+
+    /** Returns the health checks {@code preflight} and {@code restart-pending}, each once it has a result. */
+    public List<CheckView> latestChecks() {
+        return Stream.concat(Stream.ofNullable(preflightCheck), Stream.ofNullable(pendingRestartCheck))
+                .toList();
     }
 
     static CheckView toView(PreflightReport report, ClusterView cluster) {

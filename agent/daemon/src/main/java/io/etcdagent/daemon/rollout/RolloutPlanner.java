@@ -159,6 +159,7 @@ public final class RolloutPlanner {
                 .notice(Notice.of(kind.displayName() + " " + id + " is running."))
                 .reason(Objects.requireNonNullElse(request.reason(), "").strip())
                 .hook(request.hook())
+                .ifRequired(request.ifRequired())
                 .settleMillis(
                         OperationRequest.settleTime(request.settleSeconds()).toMillis())
                 .failureBudget(request.failureBudget())
@@ -248,7 +249,8 @@ public final class RolloutPlanner {
         List<RolloutMemberView> members = new ArrayList<>();
         for (Member member : selected) {
             boolean isLeader = leader.isPresent() && leader.get().equals(member.id());
-            String explanation = isLeader ? "Leader (transfers leadership first)." : "Follower.";
+            String explanation = (isLeader ? "Leader (transfers leadership first)." : "Follower.")
+                    + (request.ifRequired() ? " Skipped unless a restart is pending." : "");
             RolloutMemberView view =
                     RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : "");
             Optional<String> skipReason = threshold.isEmpty()

@@ -40,6 +40,7 @@ final class RolloutRules {
         require(
                 "hook",
                 FieldRules.isHookName(view.hook()) && (view.hook() == null || view.kind() == RolloutKind.RESTART));
+        require("ifRequired", !view.ifRequired() || (view.hook() == null && view.kind() == RolloutKind.RESTART));
         require(
                 "settleMillis",
                 view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());

@@ -282,7 +282,8 @@ final class RolloutWorker {
                         rollout.view().kind() == RolloutKind.RESTART ? OperationKind.RESTART : OperationKind.DEFRAGMENT)
                 .withReason(rollout.view().reason())
                 .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
-                .withHook(rollout.view().hook());
+                .withHook(rollout.view().hook())
+                .withIfRequired(rollout.view().ifRequired());
         String requestedBy = rollout.claimedRequester();
         try {
             OperationView view = operations.submit(request, requestedBy, gateTimeout, Optional.empty());

@@ -286,10 +286,8 @@ public final class SystemdUnit implements EtcdUnit {
     @Override
     public List<Path> settingsFiles() throws UnitException {
         ServiceDefinition service = readDefinition(systemctl, unit);
-        ServiceProperties paths = ServiceProperties.read(systemctl, unit, List.of("FragmentPath", "DropInPaths"));
         return Stream.of(
-                        Stream.of(paths.get("FragmentPath")),
-                        Stream.of(paths.get("DropInPaths").split(" ", -1)),
+                        service.unitFiles().stream(),
                         service.environmentFiles().stream().map(ServiceDefinition.EnvironmentFileEntry::path),
                         Stream.concat(service.command().stream(), service.environment().stream())
                                 .map(argument -> argument.substring(argument.indexOf('=') + 1)))

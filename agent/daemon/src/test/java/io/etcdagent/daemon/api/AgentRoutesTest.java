@@ -198,6 +198,9 @@ class AgentRoutesTest {
         assertTrue(postMalformed("{\"kind\":\"restart\",\"x\":" + "[".repeat(60_000))
                 .contains("Unknown property x"));
         assertTrue(postMalformed("{\"kind\":\"restart\",\"hook\":\"../sh\"}").contains("hooks.d"));
+        assertTrue(postMalformed("{\"kind\":\"stop\",\"ifRequired\":true}").contains("ifRequired"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"hook\":\"patch\",\"ifRequired\":true}")
+                .contains("ifRequired"));
         assertTrue(postMalformed("{\"kind\":\"restart\",\"settleSeconds\":-1}").contains("settleSeconds"));
         assertTrue(
                 postMalformed("{\"kind\":\"restart\",\"settleSeconds\":1e999}").contains("settleSeconds"));

@@ -191,6 +191,7 @@ public final class Samples {
                 TIME,
                 null,
                 null,
+                false,
                 2000,
                 0,
                 null,

@@ -67,12 +67,6 @@ class HealthChecksTest {
                 checkCase(Check.OPEN_FILES, node(), OK, "100 of 874 usable"),
                 checkCase(Check.OPEN_FILES, node().openFiles(720), WARNING, "720 of 874"),
                 checkCase(Check.OPEN_FILES, node().openFiles(870), CRITICAL, "LimitNOFILE=65536"),
-                checkCase(Check.BINARY_REPLACED, node(), OK, "matches the one on disk"),
-                checkCase(
-                        Check.BINARY_REPLACED,
-                        node().executable("/usr/bin/etcd (deleted)"),
-                        WARNING,
-                        "/usr/bin/etcd was replaced after etcd started"),
                 checkCase(
                         Check.QUOTA_USAGE,
                         node().dbSize(1, 1700 * MIB, 1600 * MIB),
@@ -220,8 +214,7 @@ class HealthChecksTest {
                 "COMMIT_LATENCY",
                 "LEADER_CHANGES",
                 "CERTIFICATE_EXPIRY",
-                "OPEN_FILES",
-                "BINARY_REPLACED"
+                "OPEN_FILES"
             })
     void views_staleOrMissingMeasurement_isUnknown(Check check) {
         CheckView stale = node().measuredAgo(Duration.ofMinutes(4)).view(check);

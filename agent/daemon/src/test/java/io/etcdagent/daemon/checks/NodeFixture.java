@@ -33,7 +33,7 @@ final class NodeFixture {
     private double leaderChangesBefore = 1;
     private double leaderChangesNow = 1;
     private OptionalLong quota = OptionalLong.of(2048 * MIB);
-    private ProcessStats process = new ProcessStats("/usr/bin/etcd", 100, 1024);
+    private ProcessStats process = new ProcessStats(100, 1024);
     private Optional<String> failure = Optional.empty();
     private Duration age = Duration.ofSeconds(10);
     private boolean measured = true;
@@ -133,14 +133,9 @@ final class NodeFixture {
         return this;
     }
 
-    NodeFixture executable(String path) {
-        process = new ProcessStats(path, process.openFiles(), process.maxOpenFiles());
-        return this;
-    }
-
     /** Sets the number of open files, out of a limit of 1024. */
     NodeFixture openFiles(int count) {
-        process = new ProcessStats(process.executable(), count, process.maxOpenFiles());
+        process = new ProcessStats(count, process.maxOpenFiles());
         return this;
     }
 

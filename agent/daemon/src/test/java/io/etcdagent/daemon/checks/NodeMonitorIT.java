@@ -20,7 +20,6 @@ import io.etcdagent.testkit.TestCertificates;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
@@ -135,28 +134,6 @@ class NodeMonitorIT {
                 List.of(listener, ca));
 
         assertEquals(new Sources(List.of(UNREACHABLE_URL), NO_QUOTA, List.of(), List.of(ca, leaf, listener)), sources);
-    }
-
-    /** Replaces the executable by a rename, as a package upgrade does. */
-    @Test
-    void measure_executableReplaced_reportsDeletedPath() throws Exception {
-        Path executable = Files.copy(Path.of("/bin/sleep").toRealPath(), directory.resolve("etcd"));
-        Process process = new ProcessBuilder(executable.toString(), "60").start();
-        try {
-            NodeMonitor monitor = monitor(sources(List.of(), List.of(), List.of()), process::pid);
-            monitor.measure();
-            assertEquals(executable.toString(), executable(monitor));
-            Path replacement = Files.copy(Path.of("/bin/true").toRealPath(), directory.resolve("etcd.new"));
-            Files.move(replacement, executable, StandardCopyOption.REPLACE_EXISTING);
-            monitor.measure();
-            assertEquals(executable + " (deleted)", executable(monitor));
-        } finally {
-            process.destroyForcibly().waitFor();
-        }
-    }
-
-    private static String executable(NodeMonitor monitor) {
-        return monitor.latest().orElseThrow().process().orElseThrow().executable();
     }
 
     private static Sources sources(List<URI> metrics, List<Path> directories, List<Path> certificates) {

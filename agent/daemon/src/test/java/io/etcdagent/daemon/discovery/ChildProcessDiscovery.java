@@ -49,6 +49,7 @@ public final class ChildProcessDiscovery {
                 EtcdDiscovery.settings(command, workingDirectory, configFile),
                 configFile,
                 Optional.empty(),
+                new NextStart.Sources(List.of(), List.of(environmentFile), configFile),
                 Optional.empty(),
                 false,
                 errors,

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.Promtool;
 import io.etcdagent.protocol.HealthReport;
@@ -107,6 +108,7 @@ class AgentMetricsIT {
         assertEquals(1, exposition.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
         assertEquals(0, exposition.value("etcd_agent_cluster_verdict", "verdict", "healthy"));
         assertEquals(1, exposition.value("etcd_agent_check_state", "check", "disk-space", "state", "warning"));
+        assertEquals(1, exposition.value("etcd_agent_restart_pending"));
     }
 
     @Test
@@ -215,8 +217,18 @@ class AgentMetricsIT {
                 report.node(),
                 null,
                 null,
-                List.of(new CheckView(
-                        "disk-space", CheckState.WARNING, "message", null, null, "percent", "rationale", null)),
+                List.of(
+                        new CheckView(
+                                "disk-space", CheckState.WARNING, "message", null, null, "percent", "rationale", null),
+                        new CheckView(
+                                PendingRestart.CHECK_ID,
+                                CheckState.WARNING,
+                                "message",
+                                1.0,
+                                null,
+                                "count",
+                                "rationale",
+                                null)),
                 List.of());
     }
 

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.RebuildProcedure;
 import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.testing.FakeHooks;
@@ -58,6 +59,7 @@ public final class TestEngine {
                 connections,
                 fixture::endpoint,
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
+                () -> PendingRestart.NONE,
                 observation -> {
                     throw new AssertionError("Unexpected diagnosis of " + observation);
                 },

@@ -19,6 +19,7 @@ final class SimulatedDisk implements MemoryFileSystem.Listener {
     static final String PROGRAM_DIRECTORY = "/usr/bin";
     static final String ETCD_PROGRAM = PROGRAM_DIRECTORY + "/etcd";
     static final String SETTINGS_FILE = "/etc/default/etcd";
+    static final String UNIT_FILE = "/etc/systemd/system/etcd.service";
 
     /** Long enough for etcd to be started between two renames in its data directory. */
     private static final Duration MAX_LATENCY = Duration.ofMillis(500);
@@ -48,8 +49,7 @@ final class SimulatedDisk implements MemoryFileSystem.Listener {
         rootVolume.root().createDirectories(STATE_DIRECTORY);
         write("/proc/locks", Content.EMPTY);
         write("/proc/self/mountinfo", Content.of("30 1 0:1 / " + DATA_VOLUME + " rw - ext4 /dev/vdb rw\n"));
-        List.of(ETCD_PROGRAM, PROGRAM_DIRECTORY + "/etcdutl", SETTINGS_FILE)
-                .forEach(file -> write(file, Content.EMPTY));
+        List.of(PROGRAM_DIRECTORY + "/etcdutl", SETTINGS_FILE, UNIT_FILE).forEach(file -> write(file, Content.EMPTY));
     }
 
     /** Returns a path for the agent. Only simulated threads can access it. */

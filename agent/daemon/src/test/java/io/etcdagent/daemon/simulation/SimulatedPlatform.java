@@ -14,10 +14,12 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.NextStart;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.Network;
+import io.etcdagent.daemon.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.systemd.UnitName;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -30,7 +32,7 @@ import java.util.logging.Level;
 final class SimulatedPlatform extends Platform {
 
     /** Longer than the default, which is safe because every decision requests a fresh health check. */
-    private static final Duration HEALTH_INTERVAL = Duration.ofSeconds(15);
+    static final Duration HEALTH_INTERVAL = Duration.ofSeconds(15);
 
     private static final Duration VERIFY_TIMEOUT = Duration.ofMinutes(5);
     private static final Duration HOOK_TIMEOUT = Duration.ofMinutes(10);
@@ -138,10 +140,19 @@ final class SimulatedPlatform extends Platform {
                 next.settings(),
                 Optional.empty(),
                 host.unit().runningSettings().map(running -> definition(running).settings()),
+                new NextStart.Sources(
+                        List.of(path(SimulatedDisk.UNIT_FILE)),
+                        List.of(path(SimulatedDisk.SETTINGS_FILE)),
+                        Optional.empty()),
                 Optional.empty(),
                 false,
                 List.of(),
                 List.of());
+    }
+
+    @Override
+    protected EtcdProcessInfo readProcess(long pid) throws IOException {
+        return host.unit().process();
     }
 
     /** Returns the shipped preflight. The simulated sandbox hides no directories. */

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
+import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.simulation.EtcdNode.Phase;
 import io.etcdagent.daemon.simulation.filesystem.Content;
 import io.etcdagent.daemon.time.Time;
@@ -9,6 +11,8 @@ import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import java.io.IOException;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -106,6 +110,7 @@ final class SimulatedUnit implements EtcdUnit {
         journal = new SimulatedJournal(node);
         timer = new SimulatedRescueTimer(scheduler, this::systemctl, () -> rescue(rescueCondition));
         clock = scheduler.newProcess("systemd");
+        install(settings.version());
         stateChangedAt = clock.now();
         node.configure(settings, dataDirectory);
         node.onExit(this::handleExit);
@@ -126,13 +131,29 @@ final class SimulatedUnit implements EtcdUnit {
     /** Edits the environment file and installs the version, for the next start. */
     void setSettings(NodeSettings newSettings) {
         if (!newSettings.version().equals(settings.version())) {
-            disk.write(SimulatedDisk.ETCD_PROGRAM, Content.EMPTY);
+            install(newSettings.version());
         }
         if (!newSettings.withVersion(settings.version()).equals(settings)) {
             disk.write(SimulatedDisk.SETTINGS_FILE, Content.EMPTY);
         }
         settings = newSettings;
         node.configure(settings, dataDirectory);
+    }
+
+    /** Replaces the binary. A copy stands for {@code /proc/PID/exe} of the processes that run this version. */
+    private void install(EtcdVersion version) {
+        List.of(SimulatedDisk.ETCD_PROGRAM, executable(version))
+                .forEach(file -> disk.write(file, Content.of(version.toString())));
+    }
+
+    private static String executable(EtcdVersion version) {
+        return SimulatedDisk.ETCD_PROGRAM + "-" + version;
+    }
+
+    /** Returns what procfs shows about the running process. */
+    EtcdProcessInfo process() throws IOException {
+        NodeSettings running = runningSettings().orElseThrow(() -> new NoSuchFileException("/proc/PID/stat"));
+        return new EtcdProcessInfo(stateChangedAt, disk.path(executable(running.version())));
     }
 
     void setRestartPolicy(RestartPolicy policy) {

@@ -1,0 +1,53 @@
+package io.etcdagent.daemon.preflight;
+
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.Notice;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * The changes that etcd will pick up only when it restarts.
+ *
+ * @param reasons one clause for each change
+ * @param error the reason why changes may be missing, with its remedy
+ */
+public record PendingRestart(List<String> reasons, Optional<Notice> error) {
+
+    /** The ID of the health check. */
+    public static final String CHECK_ID = "restart-pending";
+
+    public static final PendingRestart NONE = new PendingRestart(List.of(), Optional.empty());
+
+    static PendingRestart unknown(Notice error) {
+        return new PendingRestart(List.of(), Optional.of(error));
+    }
+
+    /** Returns whether a change is known. If not, an {@link #error} means that there may still be one. */
+    public boolean isPending() {
+        return !reasons.isEmpty();
+    }
+
+    /** Returns the result in one line. */
+    public String describe() {
+        return isPending()
+                ? "Restart pending: " + String.join("; ", reasons) + "."
+                : error.map(notice -> "No result: " + notice.summary())
+                        .orElse("etcd runs with its current binary, settings and CA files.");
+    }
+
+    CheckView toView() {
+        CheckState state = isPending() ? CheckState.WARNING : error.isPresent() ? CheckState.UNKNOWN : CheckState.OK;
+        return new CheckView(
+                CHECK_ID,
+                state,
+                describe(),
+                state == CheckState.UNKNOWN ? null : (double) reasons.size(),
+                null,
+                "count",
+                "Otherwise the next start of etcd, even after a crash or a reboot, applies the change unplanned.",
+                isPending()
+                        ? "Restart the members that have changed: etcd-agentctl rolling-restart --if-required"
+                        : null);
+    }
+}
