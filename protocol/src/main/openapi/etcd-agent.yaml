@@ -168,7 +168,7 @@ paths:
       operationId: alarms
       x-role: observe
       summary: List the active alarms with descriptions and remedies
-      description: Requires a quorum.
+      description: Requires a quorum. Lists at most 10 alarms of each type, and 10 of unrecognized types.
       responses:
         "200":
           description: The active alarms.

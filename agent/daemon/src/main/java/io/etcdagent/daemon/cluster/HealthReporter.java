@@ -241,6 +241,9 @@ public final class HealthReporter {
         for (Alarm alarm : view.alarms()) {
             reasons.add("Alarm " + alarm.kind() + " is active on " + view.label(alarm.member()) + ".");
         }
+        if (Alarm.mayBeIncomplete(view.alarms())) {
+            reasons.add("More alarms may be active. Any client of etcd can raise them.");
+        }
         view.alarmsFailure().ifPresent(failure -> {
             reasons.add("Cannot read the alarms: " + failure + ".");
             // A member's status includes its alarms as errors, even without a quorum.

@@ -1,7 +1,10 @@
 package io.etcdagent.daemon.etcd;
 
 import io.etcd.jetcd.api.AlarmMember;
+import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
+import java.util.stream.Collectors;
 
 /**
  * An active cluster alarm.
@@ -12,6 +15,34 @@ public record Alarm(MemberId member, String kind) {
 
     /** The names of etcd's {@code AlarmType} values, by number. jetcd's generated enum lacks {@code CORRUPT}. */
     private static final List<String> KINDS = List.of("NONE", "NOSPACE", "CORRUPT");
+
+    /** Exceeds the size of a practical cluster, in which each member can raise one alarm of each type. */
+    static final int MAX_PER_TYPE = 10;
+
+    /**
+     * Returns the alarms that the agent works with, because any client of etcd can raise any number of them. Each type
+     * has its own limit, so that a flood cannot hide another type. All unrecognized types count as one.
+     *
+     * @return the alarms in a stable order, because etcd's order varies between calls and would look like a change
+     */
+    public static List<Alarm> limit(List<Alarm> alarms) {
+        Comparator<Alarm> order = Comparator.comparing(Alarm::member).thenComparing(Alarm::kind);
+        return groupByType(alarms).stream()
+                .flatMap(group -> group.stream().sorted(order).limit(MAX_PER_TYPE))
+                .sorted(order)
+                .toList();
+    }
+
+    /** Returns whether {@link #limit} may have dropped alarms when it returned this list. */
+    public static boolean mayBeIncomplete(List<Alarm> alarms) {
+        return groupByType(alarms).stream().anyMatch(group -> group.size() >= MAX_PER_TYPE);
+    }
+
+    private static Collection<List<Alarm>> groupByType(List<Alarm> alarms) {
+        return alarms.stream()
+                .collect(Collectors.groupingBy(alarm -> KINDS.indexOf(alarm.kind())))
+                .values();
+    }
 
     static Alarm of(AlarmMember alarm) {
         int number = alarm.getAlarmValue();

@@ -40,6 +40,7 @@ public interface EtcdConnection {
     /** Performs a linearizable read, like {@code etcdctl endpoint health}. A permission error counts as success. */
     void linearizableRead(Duration timeout) throws EtcdException;
 
+    /** Returns the active alarms, subject to {@link Alarm#limit}. */
     List<Alarm> alarms(Duration timeout) throws EtcdException;
 
     /** Disarms an alarm. Does nothing if the alarm is not active. */

@@ -59,7 +59,6 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
-import java.util.Comparator;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
@@ -160,18 +159,17 @@ final class GrpcEtcdConnection implements EtcdConnection {
         return Optional.of(cached.cluster());
     }
 
-    /** Returns the alarms sorted, because etcd's order varies between calls and would look like a change. */
     @Override
     public List<Alarm> alarms(Duration timeout) throws EtcdException {
         AlarmRequest request =
                 AlarmRequest.newBuilder().setAction(AlarmAction.GET).build();
-        return rpc
-                .call(MaintenanceGrpc.getAlarmMethod(), request, "alarm list request", timeout)
-                .getAlarmsList()
-                .stream()
-                .map(Alarm::of)
-                .sorted(Comparator.comparing(Alarm::member).thenComparing(Alarm::kind))
-                .toList();
+        return Alarm.limit(
+                rpc
+                        .call(MaintenanceGrpc.getAlarmMethod(), request, "alarm list request", timeout)
+                        .getAlarmsList()
+                        .stream()
+                        .map(Alarm::of)
+                        .toList());
     }
 
     @Override

@@ -11,7 +11,7 @@ import java.util.List;
  * @param raftIndex the member's commit index
  * @param dbSize the size of the database file, including free pages
  * @param dbSizeInUse the size excluding free pages
- * @param errors the problems that etcd reports, such as an alarm or a missing leader
+ * @param errors the first few problems that etcd reports, such as an alarm or a missing leader
  */
 public record MemberStatus(
         ClusterId clusterId,
@@ -43,7 +43,7 @@ public record MemberStatus(
                 isBefore34(response.getVersion()) ? response.getRaftIndex() : response.getRaftAppliedIndex(),
                 response.getDbSize(),
                 response.getDbSizeInUse(),
-                List.copyOf(response.getErrorsList()));
+                response.getErrorsList().stream().limit(Alarm.MAX_PER_TYPE).toList());
     }
 
     private static boolean isBefore34(String version) {

@@ -85,7 +85,7 @@ public final class NospaceGates {
                 SHOW_ALARMS);
     }
 
-    private static boolean isNoSpace(Alarm alarm) {
+    public static boolean isNoSpace(Alarm alarm) {
         return alarm.kind().equals("NOSPACE");
     }
 

@@ -17,6 +17,8 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -31,6 +33,20 @@ class ResponseParsingTest {
         assertEquals(new Alarm(MemberId.parse("ffffffffffffffff"), "7"), alarm);
         assertEquals(7, alarm.number());
         assertTrue(alarm.member().compareTo(MemberId.parse("7fffffffffffffff")) > 0);
+    }
+
+    @Test
+    void alarm_floodOfUnknownTypes_isBoundedAndHidesNoKnownType() {
+        Alarm corrupt = new Alarm(new MemberId(2), "CORRUPT");
+        Stream<Alarm> flood =
+                IntStream.range(10, 6000).mapToObj(type -> new Alarm(new MemberId(1), Integer.toString(type)));
+
+        List<Alarm> alarms =
+                Alarm.limit(Stream.concat(flood, Stream.of(corrupt)).toList());
+
+        assertEquals(Alarm.MAX_PER_TYPE + 1, alarms.size());
+        assertTrue(alarms.contains(corrupt));
+        assertTrue(Alarm.mayBeIncomplete(alarms));
     }
 
     @Test

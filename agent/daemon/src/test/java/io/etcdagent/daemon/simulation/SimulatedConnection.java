@@ -398,7 +398,7 @@ final class SimulatedConnection implements EtcdConnection {
 
     @Override
     public List<Alarm> alarms(Duration timeout) throws EtcdException {
-        return call("list alarms", Scope.PUBLIC_ON_VOTERS, timeout, EtcdServer::alarms);
+        return call("list alarms", Scope.PUBLIC_ON_VOTERS, timeout, server -> Alarm.limit(server.alarms()));
     }
 
     @Override

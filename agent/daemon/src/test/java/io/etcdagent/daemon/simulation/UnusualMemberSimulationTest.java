@@ -4,6 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.etcd.Alarm;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -37,6 +39,27 @@ class UnusualMemberSimulationTest {
     @Test
     void defragment_noRoomForCopy_keepsMemberRunning() {
         Scheduler.runMany(1, UnusualMemberSimulationTest::largeDatabaseScenario);
+    }
+
+    @Test
+    void clearAlarm_moreAlarmsThanAreListed_disarmsAll() {
+        Scheduler.runMany(1, scheduler -> {
+            RepairFixture fixture = new RepairFixture(scheduler, 3);
+            SimulatedHost host = fixture.pick(fixture.hosts);
+            Leader leader = fixture.node(host).leader().orElseThrow();
+            for (int id = 1; id <= 100; id++) {
+                leader.commit(leader.state().withAlarm(new Alarm(new MemberId(id), ClusterState.NOSPACE)), false);
+            }
+            fixture.settle();
+            List<String> reasons = host.call(
+                            api -> api.health().freshHealth().cluster().reasons())
+                    .orElseThrow();
+            assertTrue(reasons.size() < 20, reasons::toString);
+
+            assertEquals(OperationState.SUCCEEDED, run(fixture, host, OperationRequest.of(OperationKind.CLEAR_ALARM)));
+            fixture.settle();
+            assertEquals(List.of(), host.data().orElseThrow().alarms());
+        });
     }
 
     /** All members are stopped and have lost their data, so any two that start would create an empty cluster. */

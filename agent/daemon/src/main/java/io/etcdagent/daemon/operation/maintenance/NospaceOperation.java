@@ -23,6 +23,7 @@ import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -494,12 +495,7 @@ final class NospaceOperation extends Operation {
             throws OperationAbortedException {
         enterPhaseAfterCompaction(Phase.CLEANUP, "disarming the alarms and testing a write on every member");
         try {
-            for (Alarm alarm : cluster.alarms()) {
-                etcd.call(CALL_TIMEOUT, (member, timeout) -> {
-                    member.disarm(alarm, timeout);
-                    return alarm;
-                });
-            }
+            disarmAll(cluster.alarms());
             for (MemberObservation observation : votersLeaderLast(cluster)) {
                 // A member whose file is still too large rejects the write and raises the alarm again.
                 EtcdConnection member = connections.get(observation.endpoint().orElseThrow());
@@ -525,5 +521,27 @@ final class NospaceOperation extends Operation {
                 () -> {},
                 OperationResult.of(OperationState.SUCCEEDED, notice)
                         .withSpace(new DbSizeChange(sizeBefore, sizeAfter)));
+    }
+
+    /** Disarms the NOSPACE alarms, including those that did not fit into the given list. */
+    private void disarmAll(List<Alarm> listedAlarms) throws EtcdException {
+        // A client may keep raising alarms. The test writes then fail.
+        Deadline deadline = run.time().after(verifyTimeout);
+        List<Alarm> alarms = listedAlarms;
+        while (true) {
+            for (Alarm alarm : alarms) {
+                etcd.call(CALL_TIMEOUT, (member, timeout) -> {
+                    member.disarm(alarm, timeout);
+                    return alarm;
+                });
+                run.events().recordHeartbeat();
+            }
+            if (!Alarm.mayBeIncomplete(alarms) || deadline.isExpired()) {
+                return;
+            }
+            alarms = etcd.call(CALL_TIMEOUT, EtcdConnection::alarms).stream()
+                    .filter(NospaceGates::isNoSpace)
+                    .toList();
+        }
     }
 }
