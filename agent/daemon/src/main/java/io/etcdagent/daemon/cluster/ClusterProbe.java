@@ -225,13 +225,13 @@ public final class ClusterProbe {
      * Probes all members with a single status call each, as long as the cluster is healthy. If all members report the
      * same leader and term as in the last probe, the quorum has been intact since then, because a leader that loses its
      * quorum steps down and its followers then report no leader.
+     *
+     * @return empty if the cluster was unhealthy or has changed, which requires a full probe
      */
-    public ClusterView observeRoutine() throws InterruptedException {
-        Optional<ClusterView> unchanged =
-                lastView != null && lastView.isFullyHealthy() && localEndpoint.equals(localEndpointSource.get())
-                        ? refreshStatuses(lastView)
-                        : Optional.empty();
-        return unchanged.isPresent() ? unchanged.get() : observeForDisplay();
+    public Optional<ClusterView> observeRoutine() throws InterruptedException {
+        return lastView != null && lastView.isFullyHealthy() && localEndpoint.equals(localEndpointSource.get())
+                ? refreshStatuses(lastView)
+                : Optional.empty();
     }
 
     /** Returns the previous view with new statuses, or empty if a status is missing or has changed. */

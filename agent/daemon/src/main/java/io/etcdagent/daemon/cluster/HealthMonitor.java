@@ -42,10 +42,16 @@ public final class HealthMonitor implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(HealthMonitor.class);
 
     /**
-     * The number of intervals between full checks on a nearly idle cluster. On a busy cluster every check is a full
-     * check, because rollback detection depends on them.
+     * The number of intervals between full checks on a nearly idle cluster. On a busy or degraded cluster every check is
+     * a full check, because rollback detection depends on them.
      */
     private static final int INTERVALS_PER_FULL_CHECK = 6;
+
+    /**
+     * For how many intervals a cluster counts as busy after a burst of writes. The rollback detector needs two full
+     * checks for a mark, and may miss one.
+     */
+    private static final int BUSY_INTERVALS = 4;
 
     /** Long enough for the check in progress and the next one. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(35);
@@ -161,6 +167,7 @@ public final class HealthMonitor implements AutoCloseable {
     // Confined to the monitor thread.
     private @Nullable UnitStatus lastUnitStatus;
     private @Nullable HealthSummary lastLogged;
+    private Deadline busyUntil;
 
     /**
      * Creates a monitor. After {@link #start}, only the monitor thread may use {@code probe} and {@code history}.
@@ -183,6 +190,7 @@ public final class HealthMonitor implements AutoCloseable {
         this.loop = new Loop("health", this::runCheck, time);
         this.latest = unknownObservation("the first health check has not completed yet");
         this.latestFull = latest;
+        this.busyUntil = time.after(Duration.ZERO);
     }
 
     public void setUnitListener(UnitListener listener) {
@@ -357,12 +365,17 @@ public final class HealthMonitor implements AutoCloseable {
                 .flatMap(UnitState::invocationId)
                 .equals(latestFull.unit().flatMap(UnitState::invocationId));
         boolean full = onDemand || newInvocation || isFullCheckDue();
-        ClusterView view = forDecision ? probe.observe() : full ? probe.observeForDisplay() : probe.observeRoutine();
+        Optional<ClusterView> routineView = full ? Optional.empty() : probe.observeRoutine();
+        ClusterView view =
+                routineView.isPresent() ? routineView.get() : forDecision ? probe.observe() : probe.observeForDisplay();
+        if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= RollbackDetector.MIN_PUBLISH_DELTA) {
+            busyUntil = time.after(interval.multipliedBy(BUSY_INTERVALS));
+        }
         for (FollowUp followUp : followUps) {
             view = followUp.apply(view, unitStatus.state(), onDemand);
         }
         HealthObservation observation = toObservation(unitStatus, view);
-        if (full) {
+        if (routineView.isEmpty()) {
             latestFull = observation;
         }
         boolean localResponded = view.localId().flatMap(view::status).isPresent();
@@ -371,10 +384,8 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     private boolean isFullCheckDue() {
-        Duration elapsed = age(latestFull);
-        boolean busy = latest.cluster().maxCommitIndex() - latestFull.cluster().maxCommitIndex()
-                >= RollbackDetector.MIN_PUBLISH_DELTA;
-        return !hasChecked() || elapsed.compareTo(interval.multipliedBy(busy ? 1 : INTERVALS_PER_FULL_CHECK)) >= 0;
+        int intervals = busyUntil.isExpired() ? INTERVALS_PER_FULL_CHECK : 1;
+        return !hasChecked() || age(latestFull).compareTo(interval.multipliedBy(intervals)) >= 0;
     }
 
     private UnitStatus readUnitStatus() {

@@ -81,14 +81,19 @@ class ClusterProbeIT {
             Await.until(
                     "the member is reported as unreachable",
                     TIMEOUT,
-                    () -> verdict(TestObserver.report(observer.probe().observeRoutine()), victim),
+                    () -> verdict(TestObserver.report(observeRoutine(observer)), victim),
                     MemberVerdict.UNREACHABLE::equals);
         }
     }
 
+    private static ClusterView observeRoutine(TestObserver observer) throws InterruptedException {
+        Optional<ClusterView> view = observer.probe().observeRoutine();
+        return view.isPresent() ? view.get() : observer.probe().observeForDisplay();
+    }
+
     private static double countRoutineCalls(TestObserver observer, EtcdProcess member) throws Exception {
         double before = member.metric("grpc_server_handled_total", "");
-        observer.probe().observeRoutine();
+        observeRoutine(observer);
         return member.metric("grpc_server_handled_total", "") - before;
     }
 
