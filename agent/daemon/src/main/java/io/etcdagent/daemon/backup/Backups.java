@@ -109,6 +109,9 @@ public final class Backups implements AutoCloseable {
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
     private static final Duration SCAN_INTERVAL = Duration.ofMinutes(1);
 
+    /** Exceeds the time between two reads of the latest backup while the cluster has a quorum. */
+    private static final Duration MAX_READ_INTERVAL = SCAN_INTERVAL.plusSeconds(15);
+
     /** The delay before claiming a backup. Multiplied by the member's {@linkplain #rank rank}. */
     private static final Duration RANK_DELAY = Duration.ofSeconds(5);
 
@@ -182,6 +185,7 @@ public final class Backups implements AutoCloseable {
     private Duration timeWithoutTurn = Duration.ZERO;
 
     private long lastPollNanos;
+    private long lastReadNanos;
     private long claimRevision;
     private Deadline claimExpiry;
 
@@ -374,6 +378,8 @@ public final class Backups implements AutoCloseable {
 
     /** Treats an invalid record as absent, so that a backup is due and replaces it. */
     private void updateCache(Optional<KeyValue> stored) {
+        Duration sinceLastRead = Duration.ofNanos(time.nanos() - lastReadNanos);
+        lastReadNanos = time.nanos();
         long revision = stored.map(KeyValue::modRevision).orElse(0L);
         if (revision == cachedBackup.modRevision()) {
             return;
@@ -387,14 +393,25 @@ public final class Backups implements AutoCloseable {
             cachedBackup = new CachedBackup(latest, revision, keepAge ? cachedBackup.startNanos() : time.nanos());
             return;
         }
-        Duration age = firstRead
-                ? ageByWallClock(latest.get())
-                : Duration.ofMillis(latest.get().durationMillis());
+        Duration age = firstRead ? ageByWallClock(latest.get()) : ageOfNewRecord(latest.get(), sinceLastRead);
         cachedBackup = new CachedBackup(
                 latest,
                 revision,
                 time.nanos() - Collections.min(List.of(age, MAX_AGE)).toNanos());
         lastError = null;
+    }
+
+    /**
+     * Returns the age of a backup that was recorded since the previous read. The watch normally reports it at once.
+     * After an outage, only the wall clock can tell when it happened, within the limits of the monotonic clock.
+     */
+    private Duration ageOfNewRecord(LatestBackupRecord latest, Duration sinceLastRead) {
+        Duration minAge = Duration.ofMillis(latest.durationMillis());
+        if (sinceLastRead.compareTo(MAX_READ_INTERVAL) <= 0) {
+            return minAge;
+        }
+        return Collections.max(
+                List.of(minAge, Collections.min(List.of(ageByWallClock(latest), minAge.plus(sinceLastRead)))));
     }
 
     /**

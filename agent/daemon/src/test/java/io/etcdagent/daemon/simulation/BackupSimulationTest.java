@@ -317,7 +317,6 @@ class BackupSimulationTest {
             Cluster cluster = new Cluster(scheduler);
             cluster.awaitBackupStarted();
             cluster.awaitBackupCount(1);
-            scheduler.sleep(Duration.ofSeconds(5), "await the release of the claim");
             cluster.hosts.get(0).host.unit().stopByHand();
             cluster.hosts.get(1).host.unit().stopByHand();
             scheduler.sleep(INTERVAL.multipliedBy(3), "no quorum");
