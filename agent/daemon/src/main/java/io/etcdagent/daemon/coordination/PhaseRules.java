@@ -37,12 +37,18 @@ public final class PhaseRules {
     private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, RESCUE_TIMER);
     private static final Set<Phase> MAINTENANCE_REACHED = union(TIMER_REACHED, COMPACT, DEFRAGMENT);
 
+    private static final Set<Phase> RECORD_REACHED = union(MAINTENANCE_REACHED, Phase.RECORD);
+
     private PhaseRules() {}
 
     private static Set<Phase> union(Set<Phase> phases, Phase... additionalPhases) {
         Set<Phase> union = EnumSet.copyOf(phases);
         Collections.addAll(union, additionalPhases);
         return union;
+    }
+
+    public static boolean mayHaveWrittenRecord(Phase phase) {
+        return RECORD_REACHED.contains(phase);
     }
 
     public static boolean mayHaveArmedTimer(Phase phase) {

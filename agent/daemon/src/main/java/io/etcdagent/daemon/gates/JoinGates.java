@@ -90,6 +90,12 @@ public final class JoinGates {
         private boolean isEtcdDown() {
             return observation.unit().map(UnitState::isDown).orElse(false);
         }
+
+        /** Returns whether etcd keeps failing to bootstrap, as it does when the cluster does not list this host yet. */
+        private boolean isFailingWithoutData() {
+            return localData instanceof LocalData.None
+                    && observation.unit().map(UnitState::isInRestartLoop).orElse(false);
+        }
     }
 
     /**
@@ -252,7 +258,7 @@ public final class JoinGates {
      */
     private static GateResult notAMember(JoinContext context) {
         if (!(context.host().localData() instanceof LocalData.Present data)) {
-            return context.host().isEtcdDown()
+            return context.host().isEtcdDown() || context.host().isFailingWithoutData()
                     ? pass("This host has no member.")
                     : fail(
                             "etcd is running, but its data cannot be read, so it may be a member of another cluster.",

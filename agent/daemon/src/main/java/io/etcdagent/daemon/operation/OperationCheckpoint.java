@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.OperationKind;
@@ -30,6 +31,7 @@ import org.jspecify.annotations.Nullable;
  * @param hook the hook to run while etcd is down
  * @param replacement the plan of a recovery that is past its point of no return
  * @param join the plan of a join
+ * @param origin the cluster that the agent followed before a recovery switched it to a rebuilt one
  * @param previous an unfinished operation that is restored if this one has no effect; only a recovery or a rebuild can
  *     start while another operation is unfinished
  * @param baseline the state before the stop, once it is recorded
@@ -54,6 +56,7 @@ public record OperationCheckpoint(
         String startedAt,
         @Nullable ReplacementPlan replacement,
         @Nullable JoinPlan join,
+        @Nullable PersistedMembers origin,
         @Nullable OperationCheckpoint previous,
         @Nullable Baseline baseline,
         @Nullable String holdDownReason,
@@ -112,6 +115,7 @@ public record OperationCheckpoint(
                 startedAt,
                 /* replacement= */ null,
                 /* join= */ null,
+                /* origin= */ null,
                 /* previous= */ null,
                 /* baseline= */ null,
                 /* holdDownReason= */ null,
@@ -136,6 +140,10 @@ public record OperationCheckpoint(
 
     public OperationCheckpoint withJoin(JoinPlan plan) {
         return copy(builder -> builder.join = plan);
+    }
+
+    public OperationCheckpoint withOrigin(PersistedMembers members) {
+        return copy(builder -> builder.origin = members);
     }
 
     OperationCheckpoint withPrevious(@Nullable OperationCheckpoint unfinished) {
@@ -244,6 +252,7 @@ public record OperationCheckpoint(
         private @Nullable String previousInvocationId;
         private @Nullable ReplacementPlan replacement;
         private @Nullable JoinPlan join;
+        private @Nullable PersistedMembers origin;
         private @Nullable OperationCheckpoint previous;
         private @Nullable Baseline baseline;
         private @Nullable String holdDownReason;
@@ -256,6 +265,7 @@ public record OperationCheckpoint(
             this.previousInvocationId = source.previousInvocationId;
             this.replacement = source.replacement;
             this.join = source.join;
+            this.origin = source.origin;
             this.previous = source.previous;
             this.baseline = source.baseline;
             this.holdDownReason = source.holdDownReason;
@@ -280,6 +290,7 @@ public record OperationCheckpoint(
                     source.startedAt,
                     replacement,
                     join,
+                    origin,
                     previous,
                     baseline,
                     holdDownReason,

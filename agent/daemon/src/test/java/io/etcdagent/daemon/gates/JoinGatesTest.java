@@ -120,6 +120,24 @@ final class JoinGatesTest {
         assertFailed(GateId.NOT_A_MEMBER);
     }
 
+    @Test
+    void check_restartLoop_passesOnlyWithoutData() {
+        unit = new UnitState(
+                UnitState.ActiveState.ACTIVATING,
+                "auto-restart",
+                Optional.empty(),
+                Optional.empty(),
+                0,
+                "exit-code",
+                1,
+                3);
+        data = new LocalData.None();
+        assertFailed();
+
+        data = new LocalData.Unreadable("corrupt");
+        assertFailed(GateId.NOT_A_MEMBER, GateId.NO_CLIENT_DATA);
+    }
+
     private void assertFailed(GateId... expected) {
         HostState host = new HostState(
                 cluster.unit(Optional.of(unit)).observation(),

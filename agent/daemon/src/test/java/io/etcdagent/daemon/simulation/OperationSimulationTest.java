@@ -185,13 +185,9 @@ class OperationSimulationTest {
                 target.disk().runBeforeChange(Area.DATA, 0, () -> {});
                 settle();
                 if (!goal.getAsBoolean()
+                        && faults == Faults.EVERY_PHASE
                         && List.of(OperationKind.RECOVER, OperationKind.JOIN).contains(request.kind())) {
-                    if (faults == Faults.EVERY_PHASE) {
-                        assertEquals(before, footprint(target), "the operation was not undone completely");
-                    }
-                    // A reboot has started etcd again, and the refusal would advise stopping it.
-                    target.unit().stopByHand();
-                    settle();
+                    assertEquals(before, footprint(target), "the operation was not undone completely");
                 }
             }
         }
@@ -267,14 +263,14 @@ class OperationSimulationTest {
             do {
                 assertTrue(scheduler.nanos() < deadline, "the operation did not finish");
                 scheduler.sleep(POLL_INTERVAL, "await the operation");
-            } while (!target.isIdle() || hasOperationToResume(target));
+            } while (!target.isIdle() || hasUnfinishedMembershipChange(target));
         }
 
-        private static boolean hasOperationToResume(SimulatedHost target) {
+        private static boolean hasUnfinishedMembershipChange(SimulatedHost target) {
             return target.checkpoints()
                     .storedCheckpoint()
-                    .filter(checkpoint ->
-                            checkpoint.state() == OperationState.RUNNING && checkpoint.isCommittedMembershipChange())
+                    .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING
+                            && checkpoint.kind().changesMembership())
                     .isPresent();
         }
 
@@ -442,6 +438,45 @@ class OperationSimulationTest {
             cluster.simulate(testCase);
 
             assertEquals(1, Cluster.movedAside(cluster.host).size(), "the old data must be kept exactly once");
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"SNAPSHOT", "RECORD", "STOP"})
+    void recover_rebootAfterSwitchToRebuiltCluster_canBeRepeated(Phase phase) {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, Faults.NONE);
+            SimulatedHost peer = cluster.peer;
+            peer.unit().stopByHand();
+            cluster.hosts.get(2).powerOff();
+            cluster.settle();
+            cluster.rebuild(Optional.empty());
+            ClusterId rebuiltId = cluster.data().clusterId();
+            peer.checkpoints().afterWrite(checkpoint -> {
+                if (checkpoint.phase() == phase && peer.isInFirstBoot()) {
+                    peer.reboot();
+                }
+            });
+            cluster.submit(peer, OperationRequest.of(OperationKind.RECOVER));
+            cluster.awaitIdle(peer);
+            cluster.settle();
+            assertNotEquals(EtcdNode.Phase.DOWN, cluster.etcd.node(peer.name()).phase());
+
+            cluster.recover(peer, rebuiltId);
+        });
+    }
+
+    @Test
+    void join_restartLoopWithoutData_succeeds() {
+        Scheduler.runMany(3, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, Faults.NONE);
+            SimulatedHost spare = cluster.newSpare();
+            spare.unit().startByHand();
+            scheduler.sleep(scheduler.randomDuration(SETTLE_TIME, SETTLE_TIME.multipliedBy(2)), "let etcd fail");
+            assertTrue(cluster.etcd.node(spare.name()).startCount() > 1);
+
+            cluster.run(spare, cluster.joinRequest(), () -> cluster.voters().contains(spare.name()));
+            cluster.assertHealthyWithoutLoss();
         });
     }
 

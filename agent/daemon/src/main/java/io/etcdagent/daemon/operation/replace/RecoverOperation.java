@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
@@ -185,6 +186,11 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             throw OperationAbortedException.refused(failedGates);
         }
         Optional<MemberList> previousMembers = observer.observeCluster().members();
+        // Saved with the next phase, so that a restarted agent can switch back.
+        previousMembers
+                .map(members -> PersistedMembers.of(
+                        members, Optional.empty(), run.time().now()))
+                .ifPresent(origin -> run.updateCheckpoint(checkpoint -> checkpoint.withOrigin(origin)));
         gateCheck.setFailureCause(cause);
         stopOldMember();
         run.reportProgress("joining cluster " + rebuiltMembers.get().clusterId().hex());

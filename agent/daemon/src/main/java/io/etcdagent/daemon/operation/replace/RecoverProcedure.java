@@ -1,13 +1,16 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.operation.ClusterObserver;
@@ -121,7 +124,24 @@ public final class RecoverProcedure extends ReplacementProcedure {
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
         memberData.removeStartInhibitor(checkpoint.operationId());
+        if (checkpoint.origin() != null && PhaseRules.mayHaveWrittenRecord(checkpoint.phase())) {
+            // The record is in the rebuilt cluster, which an interrupted cleanup may already have left.
+            otherClusters.switchToRebuiltCluster();
+        }
         super.cleanUp(checkpoint);
+    }
+
+    /** A reboot starts the old member again. The next recovery stops it only if the agent follows its cluster. */
+    @Override
+    void switchBack(OperationCheckpoint checkpoint) {
+        PersistedMembers origin = checkpoint.origin();
+        if (origin == null || checkpoint.isCommittedMembershipChange()) {
+            return;
+        }
+        MemberList members = origin.toMemberList();
+        if (!observer.observeCluster().members().map(MemberList::clusterId).equals(Optional.of(members.clusterId()))) {
+            otherClusters.switchTo(members);
+        }
     }
 
     @Override

@@ -69,9 +69,15 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     abstract Optional<DisruptionRecord.StoredDisruption> readOwnedRecord(String operationId)
             throws CoordinationException;
 
+    /** Returns the agent to the cluster that it followed before the operation. Called once the record is removed. */
+    void switchBack(OperationCheckpoint checkpoint) {}
+
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
-        Optional<DisruptionRecord.StoredDisruption> stored = readOwnedRecord(checkpoint.operationId());
+        // In the earlier phases, the agent may still follow a cluster that has lost its quorum for good.
+        Optional<DisruptionRecord.StoredDisruption> stored = PhaseRules.mayHaveWrittenRecord(checkpoint.phase())
+                ? readOwnedRecord(checkpoint.operationId())
+                : Optional.empty();
         restoredData.deleteStaged();
         if (PhaseRules.mayHaveArmedTimer(checkpoint.phase())) {
             try {
@@ -83,6 +89,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         if (stored.isPresent()) {
             coordination.record().clear(stored.get().token());
         }
+        switchBack(checkpoint);
         coordination.store().write(checkpoint.afterUndo(OperationState.FAILED));
         log.warn(
                 "Operation {} on member {} ended without changing anything. To retry, run: etcd-agentctl {}",
