@@ -17,7 +17,7 @@ the native binary has to be rebuilt.
 
   --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
-               unit layout, power cuts, membership changes, a large database and privilege boundaries; regression tests
+               unit layout, the guard, power cuts, membership changes, a large database and privilege boundaries; regression tests
                for issues reported by operators; concurrent and interrupted quickstarts. Takes more than an hour.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. All jobs except "tests",
                "all-tests" and "lint" use the output of the jobs "build" and "packages", so rerun those first
@@ -54,6 +54,8 @@ all     hosts  all-debian      50  root,packages,fetch
 always  hosts  kubespray        7  root,packages,fetch
 all     any    layouts         15  root,packages,fetch
 all     any    power-cuts      22  root,packages,fetch
+all     any    guard           30  root,packages,fetch
+all     any    guard-five      20  root,packages,fetch
 all     any    faults          26  build,fetch
 all     any    security        10  root,packages,fetch
 all     any    large-database  18  root,packages,fetch
@@ -148,6 +150,8 @@ job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
 job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
 job_power-cuts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
 job_large-database() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.5 --suite large_database "$@"; }
+job_guard() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 --suite guard "$@"; }
+job_guard-five() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1100} run_host_tests --etcd 3.5 --hosts 5 guard_serializes_restarts; }
 job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
 job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
 job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }

@@ -41,12 +41,13 @@ install_file() {
 install_units() {
     local unit
     for unit in etcd-agent.service etcd-agent-rescue.service etcd-agent-rescue.timer etcd-agent-hook@.service \
-        etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-reboot-lock.service; do
+        etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-guard.service etcd-agent-guard.target; do
         install_file 0644 "$units/$unit" "/usr/lib/systemd/system/$unit"
     done
     install_file 0644 "$units/etcd-agent.sysusers" /usr/lib/sysusers.d/etcd-agent.conf
     install_file 0644 "$units/etcd-agent.tmpfiles" /usr/lib/tmpfiles.d/etcd-agent.conf
     install_file 0755 "$units/etcd-agent-adapt" /usr/lib/etcd-agent/etcd-agent-adapt
+    install_file 0755 "$units/etcd-agent-guard" /usr/lib/etcd-agent/etcd-agent-guard
     install_file 0755 "$units/etcd-agent-check-hook" /usr/lib/etcd-agent/etcd-agent-check-hook
     install_file 0644 "$sources/default/etcd-agent" /etc/default/etcd-agent
     install_file 0644 "$sources/hooks.d/README" /etc/etcd-agent/hooks.d/README

@@ -29,6 +29,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/security.sh"
 # shellcheck source=packaging/tests/hosts/large_database.sh
 . "$lib_directory/large_database.sh"
+# shellcheck source=packaging/tests/hosts/guard.sh
+. "$lib_directory/guard.sh"
 
 # setup_cluster VERSION LAYOUT COUNT: starts the hosts with etcd but without the agent. Exits on failure. Sets
 # variables that the scenarios use.

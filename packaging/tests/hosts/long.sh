@@ -240,20 +240,6 @@ scenario_rollout_pauses_on_hanging_reboot() {
 shorten_hook_timeout() { restart_agent_with "$1" Environment=ETCD_AGENT_HOOK_TIMEOUT=40; }
 hook_result_is_unknown() { api "$1" /v1/rollouts/current | grep -q "The result of hook 'reboot' is unknown"; }
 
-# unattended-upgrades can reboot several hosts at the same time. The second host must wait while the first is down.
-scenario_reboot_lock_serializes_reboots() {
-    local old_boot_ids cluster_hosts=(host1 host2)
-    expected_down=("${cluster_hosts[@]}")
-    old_boot_ids=$(boot_ids)
-    assert for_each_host enable_reboot_lock && assert for_each_host reboot_host && assert for_each_host complete_reboot && assert await_idle_cluster || return 1
-    assert for_each_host disable_reboot_lock || return 1
-    assert boot_ids_changed "$old_boot_ids"
-}
-
-enable_reboot_lock() { expose_boot_id "$1" && on_host "$1" systemctl enable --now -q etcd-agent-reboot-lock; }
-disable_reboot_lock() { on_host "$1" systemctl disable --now -q etcd-agent-reboot-lock; }
-reboot_host() { on_host "$1" shutdown -r now; }
-
 scenario_rollout_waits_for_maintenance_window() {
     local window
     window=$(on_host host1 sh -c 'date -d "+2 hours" +%H:%M; date -d "+3 hours" +%H:%M' | paste -sd-)

@@ -244,6 +244,30 @@ paths:
               schema: { $ref: "#/components/schemas/LockView" }
         default: { $ref: "#/components/responses/Problem" }
 
+  /v1/guard:
+    post:
+      operationId: guard
+      x-role: operate
+      summary: Ask whether a pending systemd job may stop etcd
+      description: |
+        For etcd-agent-guard.service, which repeats the request while the decision is wait. If the gates pass, runs a
+        guard or reboot-lock operation before it responds, which usually takes less than a second. Takes no query
+        parameters.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/GuardRequest" }
+            examples:
+              restart: { value: { job: restart } }
+      responses:
+        "200":
+          description: The decision.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/GuardResponse" }
+        default: { $ref: "#/components/responses/Problem" }
+
   /v1/rollback/accept:
     post:
       operationId: acceptRollback
@@ -943,6 +967,8 @@ components:
         - start: start etcd after a stop and wait until it has caught up.
         - reboot-lock: allow another program to reboot the host. No other member is stopped until the host has rebooted
           and its member has caught up, or until the next start.
+        - guard: allow a pending systemd job to stop or restart etcd; see /v1/guard. No other member is stopped until
+          etcd is running without a pending job and has caught up.
         - defragment: rewrite the database file without its free pages. etcd keeps running but does not respond.
         - clear-alarm: clear NOSPACE by compacting, defragmenting each member in turn and disarming the alarms.
         - recover: replace the failed local member with a new one that replicates its data from the others.
@@ -953,7 +979,7 @@ components:
         - remove: remove another member, which must be dead, from the cluster.
         - update-peer-url: change the local member's peer URLs in the member list to those in its settings, and restart etcd.
       type: string
-      enum: [restart, stop, start, reboot-lock, defragment, recover, rebuild, clear-alarm, join, leave, remove, update-peer-url]
+      enum: [restart, stop, start, reboot-lock, guard, defragment, recover, rebuild, clear-alarm, join, leave, remove, update-peer-url]
 
     OperationState:
       description: |
@@ -1034,7 +1060,7 @@ components:
         id:
           type: string
           description: A stable identifier. New checks may be added.
-          examples: [disk-free, quota-usage, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, backup-age, other-cluster]
+          examples: [disk-free, quota-usage, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, backup-age, guard, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         message: { type: string, description: A human-readable result. }
         value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }
@@ -1471,6 +1497,34 @@ components:
         alarm: { type: string, description: "NOSPACE, CORRUPT, or the numeric value of an unrecognized alarm." }
         description: { type: string }
         remedy: { type: string, description: The suggested action. }
+
+    Job:
+      description: The reason why systemd is about to stop etcd.
+      type: string
+      enum: [stop, restart, reboot]
+
+    Decision:
+      description: |
+        - proceed: let the job stop etcd now.
+        - wait: keep the job pending and repeat the request.
+        - refuse: cancel the job.
+      type: string
+      enum: [proceed, wait, refuse]
+
+    GuardRequest:
+      type: object
+      required: [job]
+      additionalProperties: false
+      properties:
+        job: { $ref: "#/components/schemas/Job" }
+        lastAttempt: { type: boolean, default: false, description: Refuse the job if it would have to wait. }
+
+    GuardResponse:
+      type: object
+      required: [decision, notice]
+      properties:
+        decision: { $ref: "#/components/schemas/Decision" }
+        notice: { $ref: "#/components/schemas/Notice" }
 
     AcceptRollbackRequest:
       type: object

@@ -68,7 +68,7 @@ public record LockView(
         /** Returns the step that ends a stop or a reboot lock. Other disruptions end automatically. */
         public List<NextStep> releaseSteps() {
             return switch (kind) {
-                case STOP -> List.of(new NextStep("To end the maintenance", "etcd-agentctl start").on(host));
+                case STOP, GUARD -> List.of(new NextStep("To end the maintenance", "etcd-agentctl start").on(host));
                 case REBOOT_LOCK ->
                     List.of(new NextStep("To release the lock without a reboot", "etcd-agentctl reboot-lock release")
                             .on(host));

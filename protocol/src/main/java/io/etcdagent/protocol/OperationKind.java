@@ -13,6 +13,8 @@ public enum OperationKind implements WireEnum {
 
     /** Allows another tool to reboot the host, retaining the disruption record until the reboot or the next start. */
     REBOOT_LOCK,
+    /** Allows a systemd job to stop or restart etcd, retaining the disruption record until the member is healthy. */
+    GUARD,
 
     /** Rewrites the database file without its free pages. etcd keeps running but does not respond. */
     DEFRAGMENT,
@@ -38,9 +40,14 @@ public enum OperationKind implements WireEnum {
     /** Changes the local member's peer URLs in the member list to those in its settings, and restarts etcd. */
     UPDATE_PEER_URL;
 
-    /** Returns whether the operation stays in effect until an explicit {@link #START}. */
+    /** Returns whether the operation stays in effect until etcd is started, which the agent does only on request. */
     public boolean needsExplicitStart() {
-        return this == STOP || this == REBOOT_LOCK;
+        return this == STOP || this == REBOOT_LOCK || this == GUARD;
+    }
+
+    /** Returns whether etcd may stay down indefinitely after the operation, even across a reboot. */
+    public boolean isMaintenanceStop() {
+        return this == STOP || this == GUARD;
     }
 
     /** Returns whether the operation never stops etcd, so that any downtime during it has another cause. */
@@ -70,6 +77,7 @@ public enum OperationKind implements WireEnum {
             case STOP -> "Stop";
             case START -> "Start";
             case REBOOT_LOCK -> "Reboot lock";
+            case GUARD -> "Guarded stop";
             case DEFRAGMENT -> "Defragmentation";
             case RECOVER -> "Recovery";
             case REBUILD -> "Rebuild";
@@ -84,7 +92,7 @@ public enum OperationKind implements WireEnum {
     /** Returns the message stating that the operation had no effect. */
     public String noChangeMessage() {
         return switch (this) {
-            case RESTART, STOP, REBOOT_LOCK -> "Nothing was stopped.";
+            case RESTART, STOP, REBOOT_LOCK, GUARD -> "Nothing was stopped.";
             case START, DEFRAGMENT, CLEAR_ALARM, RECOVER, REBUILD, JOIN, LEAVE, REMOVE, UPDATE_PEER_URL ->
                 "Nothing was changed.";
         };

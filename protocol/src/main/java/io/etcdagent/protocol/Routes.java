@@ -14,6 +14,7 @@ public final class Routes {
     public static final String ALARMS = "/v1/alarms";
     public static final String LOCK = "/v1/lock";
     public static final String UNLOCK = LOCK + "/unlock";
+    public static final String GUARD = "/v1/guard";
     public static final String ACCEPT_ROLLBACK = "/v1/rollback/accept";
     public static final String AGENTS = "/v1/agents";
     public static final String OPERATIONS = "/v1/operations";

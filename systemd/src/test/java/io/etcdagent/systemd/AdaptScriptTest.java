@@ -28,6 +28,7 @@ class AdaptScriptTest {
     private static final String AGENT_DROP_IN = "etc/systemd/system/etcd-agent.service.d/10-etcd.conf";
     private static final String REHEARSAL_DROP_IN =
             "etc/systemd/system/etcd-agent-backup@rehearsal.service.d/10-etcd.conf";
+    private static final String GUARD_DROP_IN = "etc/systemd/system/etcd-agent-guard.service.d/10-etcd.conf";
     private static final String RESCUE_DROP_IN = "etc/systemd/system/etcd-agent-rescue.service.d/10-etcd.conf";
 
     private static final String POLKIT_RULE = "etc/polkit-1/rules.d/50-etcd-agent.rules";
@@ -58,7 +59,7 @@ class AdaptScriptTest {
     void adapt_debianUnit_writesUserAndPolkitRule() throws Exception {
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(POLKIT_RULE, REHEARSAL_DROP_IN, AGENT_DROP_IN), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, REHEARSAL_DROP_IN, GUARD_DROP_IN, AGENT_DROP_IN), generatedFiles());
         assertTrue(read(AGENT_DROP_IN).contains("\n[Service]\nUser=etcd\n"), read(AGENT_DROP_IN));
         assertTrue(read(REHEARSAL_DROP_IN).endsWith("\n[Service]\nUser=etcd\n"), read(REHEARSAL_DROP_IN));
         assertTrue(read(POLKIT_RULE).contains("subject.user != \"etcd\""), read(POLKIT_RULE));
@@ -86,7 +87,7 @@ class AdaptScriptTest {
     void adapt_onlyRuleChanged_doesNotReload() throws Exception {
         simulateRunningSystemd();
         adapt();
-        unitProperties.put("Id", "etcd2.service");
+        Files.delete(root.resolve(POLKIT_RULE));
 
         assertTrue(adapt().stdout().contains("wrote /" + POLKIT_RULE));
 
@@ -123,7 +124,7 @@ class AdaptScriptTest {
 
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(REHEARSAL_DROP_IN, AGENT_DROP_IN), generatedFiles());
+        assertEquals(List.of(REHEARSAL_DROP_IN, GUARD_DROP_IN, AGENT_DROP_IN), generatedFiles());
         assertTrue(read(REHEARSAL_DROP_IN).endsWith("\nUser=root\nGroup=root\n"), read(REHEARSAL_DROP_IN));
         assertTrue(
                 read(AGENT_DROP_IN).contains("\nUser=root\nGroup=root\n")
@@ -200,7 +201,9 @@ class AdaptScriptTest {
 
         assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(POLKIT_RULE, REHEARSAL_DROP_IN, RESCUE_DROP_IN, AGENT_DROP_IN), generatedFiles());
+        assertEquals(
+                List.of(POLKIT_RULE, REHEARSAL_DROP_IN, GUARD_DROP_IN, RESCUE_DROP_IN, AGENT_DROP_IN),
+                generatedFiles());
         assertEquals(
                 List.of(
                         "[Service]",
@@ -208,13 +211,21 @@ class AdaptScriptTest {
                         "ExecStart=-/bin/systemctl reset-failed my-etcd.service",
                         "ExecStart=/bin/systemctl start --no-block my-etcd.service"),
                 read(RESCUE_DROP_IN).lines().skip(2).toList());
+        assertEquals(
+                List.of(
+                        "PartOf=my-etcd.service",
+                        "After=my-etcd.service",
+                        "Environment=GUARD_UNIT=my-etcd.service",
+                        "WantedBy=",
+                        "WantedBy=my-etcd.service"),
+                read(GUARD_DROP_IN).lines().filter(line -> line.contains("=")).toList());
 
         assertTrue(read(POLKIT_RULE).contains("[\"my-etcd.service\", "), read(POLKIT_RULE));
 
         configure("");
         unitProperties.put("Id", "etcd.service");
         adapt();
-        assertEquals(List.of(POLKIT_RULE, REHEARSAL_DROP_IN, AGENT_DROP_IN), generatedFiles());
+        assertEquals(List.of(POLKIT_RULE, REHEARSAL_DROP_IN, GUARD_DROP_IN, AGENT_DROP_IN), generatedFiles());
     }
 
     @Test

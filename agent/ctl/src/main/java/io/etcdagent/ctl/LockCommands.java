@@ -154,6 +154,7 @@ final class LockCommands {
         String state = switch (disruption.kind()) {
             case STOP ->
                 disruption.phase() == Phase.HOOK ? "is stopped for maintenance" : "is being stopped for maintenance";
+            case GUARD -> "is under maintenance";
             case RESTART -> "is being restarted";
             case START -> "is being started";
             case REBOOT_LOCK -> "holds the reboot lock";

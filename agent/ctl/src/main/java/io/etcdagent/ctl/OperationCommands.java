@@ -158,7 +158,7 @@ final class OperationCommands {
                 "Tools that reboot hosts can acquire this lock first, so that only one etcd host is down at a time."
                         + " If you have no such tool, use 'restart --reboot' or"
                         + " 'rolling-restart --reboot'. To acquire"
-                        + " the lock on every reboot, see REBOOTS in etcd-agent(8)."
+                        + " the lock on every reboot, see THE GUARD in etcd-agent(8)."
             },
             footer = "  etcd-agentctl reboot-lock acquire --reason 'new kernel' && systemctl reboot")
     static final class RebootLockCommand {
@@ -205,7 +205,8 @@ final class OperationCommands {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             OperationRequest request = request(OperationKind.REBOOT_LOCK);
             Optional<DisruptionView> localDisruption = RebootLockCommand.findLocalDisruption(ctl);
-            if (localDisruption.isEmpty()) {
+            // The guard's record is removed as soon as etcd is healthy, so it does not cover a later reboot.
+            if (localDisruption.isEmpty() || localDisruption.get().kind() == OperationKind.GUARD) {
                 return new OperationRunner(ctl).run(request);
             }
             requireOthersHealthy(ctl);
@@ -247,7 +248,7 @@ final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             Optional<DisruptionView> disruption = RebootLockCommand.findLocalDisruption(ctl);
-            if (disruption.isPresent() && disruption.get().kind() == OperationKind.STOP) {
+            if (disruption.isPresent() && disruption.get().kind().isMaintenanceStop()) {
                 throw new CommandException(
                         ExitCode.REFUSED,
                         Notice.of("Release refused: the local member is stopped for maintenance, not for a reboot.")

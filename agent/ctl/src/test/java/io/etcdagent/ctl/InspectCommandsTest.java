@@ -21,6 +21,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -31,6 +32,7 @@ import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NodeView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.FakeAgent.Script;
@@ -39,6 +41,8 @@ import java.io.IOException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests the output of {@code health}, {@code diagnose} and similar commands for states that no golden file shows. */
 final class InspectCommandsTest extends CtlFixture {
@@ -246,6 +250,15 @@ final class InspectCommandsTest extends CtlFixture {
 
         assertOutContains("Rollout r-1 was aborted.", result);
         assertEquals(0, assertOutContains("on etcd-3, run: etcd-agentctl recover --override data-unusable", result));
+    }
+
+    /** etcd-agent-guard decides by the exit status. */
+    @ParameterizedTest
+    @CsvSource({"PROCEED, 0", "WAIT, 1", "REFUSE, 3"})
+    void guard_decision_determinesExitStatus(GuardResponse.Decision decision, int exitCode) throws IOException {
+        startAgent(json(new GuardResponse(decision, Notice.of("The reason."))));
+
+        assertEquals(exitCode, assertOutContains("The reason.", ctl("guard", "--job", "restart")));
     }
 
     @Test

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.DisruptionUnlocker;
 import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.operation.HookRunner;
 import io.etcdagent.daemon.operation.LocalEtcd;
 import io.etcdagent.daemon.operation.MemberLifecycle;
@@ -100,6 +101,7 @@ public final class AgentCore implements AutoCloseable {
     private final GateCheck gates;
     private final DisruptionUnlocker unlocker;
     private final Operations operations;
+    private final Guard guard;
     private final Rollouts rollouts;
 
     /** Creates the components. Nothing runs until {@link #start} is called. */
@@ -224,6 +226,7 @@ public final class AgentCore implements AutoCloseable {
                 time);
         unlocker = new DisruptionUnlocker(
                 localEtcd, observer, cluster.disruptionRecord(), lifecycle.starter(), operations);
+        guard = new Guard(localEtcd, cluster.health(), gates, operations, time);
         rollouts = new Rollouts(
                 new RolloutStore(etcd, cluster.sharedState(), config.keys(), CoreConfig.CALL_TIMEOUT),
                 cluster.registry(),
@@ -254,6 +257,10 @@ public final class AgentCore implements AutoCloseable {
 
     DisruptionUnlocker unlocker() {
         return unlocker;
+    }
+
+    Guard guard() {
+        return guard;
     }
 
     public Operations operations() {

@@ -100,6 +100,7 @@ public final class AgentServices {
                 services.backups(),
                 services.otherClusters(),
                 core.gates(),
+                core.guard(),
                 cluster::localNode,
                 services::diagnose,
                 this::localProblems,
@@ -167,6 +168,7 @@ public final class AgentServices {
                         services.otherClusters(),
                         rollbacks,
                         core.rollouts()::abortActive)::accept,
+                core.guard()::decide,
                 services.backups()::view,
                 services.backups()::submit,
                 metrics::render);

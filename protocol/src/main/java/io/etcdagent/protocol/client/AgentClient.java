@@ -8,6 +8,8 @@ import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GatesReport;
+import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
@@ -99,6 +101,11 @@ public final class AgentClient {
     /** Removes the disruption record. */
     public LockView unlock(UnlockRequest request) throws AgentException {
         return post(Routes.UNLOCK, request, Optional.empty(), LockView.class);
+    }
+
+    /** Asks whether a pending systemd job may stop etcd now. If so, the agent has written the record that it needs. */
+    public GuardResponse guard(GuardRequest request) throws AgentException {
+        return post(Routes.GUARD, request, Optional.empty(), GuardResponse.class);
     }
 
     /** Accepts the cluster's current data after an intentional restore. Requires a quorum. */

@@ -15,6 +15,8 @@ import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GatesReport;
+import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
@@ -48,6 +50,7 @@ public record AgentApi(
         Locks locks,
         Data data,
         RollbackAcceptor rollbackAcceptor,
+        JobGuard guard,
         Supplier<BackupsView> backups,
         BackupStarter backupStarter,
         Supplier<String> metrics) {
@@ -56,6 +59,12 @@ public record AgentApi(
     @FunctionalInterface
     public interface RollbackAcceptor {
         AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefusedException;
+    }
+
+    /** Decides whether a pending systemd job may stop etcd. */
+    @FunctionalInterface
+    public interface JobGuard {
+        GuardResponse decide(GuardRequest request, String requestedBy);
     }
 
     /** Starts a backup or a verification. */

@@ -79,6 +79,13 @@ public final class AgentRoutes {
                         Routes.UNLOCK,
                         request -> agent.locks().unlock(RequestParser.parseUnlock(request), request.caller())),
                 mutating(Method.POST, Routes.ACCEPT_ROLLBACK, this::acceptRollback),
+                mutating(
+                        Method.POST,
+                        Routes.GUARD,
+                        request -> agent.guard()
+                                .decide(
+                                        RequestParser.parseGuard(request),
+                                        request.caller().name())),
                 get(Routes.AGENTS, request -> agent.locks().agents()),
                 new Route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
                 get(

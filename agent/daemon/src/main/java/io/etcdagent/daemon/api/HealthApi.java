@@ -12,6 +12,7 @@ import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
@@ -71,6 +72,7 @@ public final class HealthApi implements AgentApi.Health {
     private final Backups backups;
     private final OtherClusters clusters;
     private final GateCheck gateCheck;
+    private final Guard guard;
     private final Supplier<Optional<LocalNode>> node;
     private final Supplier<DiagnosisReport> diagnostics;
     private final Supplier<List<String>> nodeWarnings;
@@ -95,6 +97,7 @@ public final class HealthApi implements AgentApi.Health {
             Backups backups,
             OtherClusters clusters,
             GateCheck gateCheck,
+            Guard guard,
             Supplier<Optional<LocalNode>> node,
             Supplier<DiagnosisReport> diagnostics,
             Supplier<List<String>> nodeWarnings,
@@ -110,6 +113,7 @@ public final class HealthApi implements AgentApi.Health {
         this.backups = backups;
         this.clusters = clusters;
         this.gateCheck = gateCheck;
+        this.guard = guard;
         this.node = node;
         this.diagnostics = diagnostics;
         this.nodeWarnings = nodeWarnings;
@@ -120,7 +124,10 @@ public final class HealthApi implements AgentApi.Health {
     @Override
     public HealthReport health() {
         List<CheckView> checks = Stream.of(
-                        nodeMonitor.checks().stream(), preflight.latestChecks().stream(), backups.check().stream())
+                        nodeMonitor.checks().stream(),
+                        preflight.latestChecks().stream(),
+                        backups.check().stream(),
+                        Stream.of(guard.check()))
                 .flatMap(Function.identity())
                 .toList();
         CachedDisruption cached = sharedState.disruption();
@@ -290,7 +297,7 @@ public final class HealthApi implements AgentApi.Health {
     private static String describeActivity(OperationKind kind) {
         return switch (kind) {
             case RESTART -> "A restart is in progress.";
-            case STOP, START -> "A stop or start is in progress.";
+            case STOP, START, GUARD -> "A stop or start is in progress.";
             case REBOOT_LOCK -> "The agent is waiting for the host to reboot.";
             case RECOVER, REBUILD -> "The member is being replaced.";
             case CLEAR_ALARM -> "The NOSPACE alarm is being cleared.";

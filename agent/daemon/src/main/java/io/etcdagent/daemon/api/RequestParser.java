@@ -9,6 +9,7 @@ import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.storage.Sha256;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutChangeRequest;
@@ -113,6 +114,10 @@ final class RequestParser {
 
     static BackupRequest parseBackup(Request request) throws ApiException {
         return read(request, BackupRequest.class);
+    }
+
+    static GuardRequest parseGuard(Request request) throws ApiException {
+        return read(request, GuardRequest.class);
     }
 
     static UnlockRequest parseUnlock(Request request) throws ApiException {

@@ -47,7 +47,7 @@ public final class DisruptionRecord {
 
         /** Returns whether a maintenance stop may have taken effect and the member has not been started since. */
         public boolean isKeepingMemberDown() {
-            return kind == OperationKind.STOP && PhaseRules.needsExplicitStart(kind, phase);
+            return kind.isMaintenanceStop() && PhaseRules.needsExplicitStart(kind, phase);
         }
 
         /** Returns whether this is a defragmentation, which never stops etcd. */
@@ -82,7 +82,9 @@ public final class DisruptionRecord {
             if (kind == OperationKind.REBOOT_LOCK) {
                 return "holds the reboot lock";
             }
-            return isKeepingMemberDown() ? "is stopped for maintenance" : "is under maintenance";
+            return kind == OperationKind.STOP && isKeepingMemberDown()
+                    ? "is stopped for maintenance"
+                    : "is under maintenance";
         }
     }
 

@@ -41,6 +41,8 @@ import org.slf4j.LoggerFactory;
  *   <li>A hook is still running: etcd is started after the hook exits.
  *   <li>The agent may have stopped etcd: it is started now or, if that is unsafe, held down until an operator starts
  *       it. All remaining cases need the disruption record, and therefore a quorum.
+ *   <li>The guard has let a systemd job stop etcd: etcd is never started, and the record is removed once systemd has
+ *       no job for it and the member passes the start gates.
  *   <li>The checkpoint has an explicit stop: the member stays down, unless the stop never took effect. The same applies
  *       to a reboot lock until the host has rebooted.
  *   <li>Only the record has an explicit stop: the member stays down, unless it is running and may never have been
@@ -203,6 +205,9 @@ final class CrashRecovery {
         Disruption disruption = state.disruption();
         // If the start could not be checkpointed, the record still shows it.
         boolean startRecorded = disruption != null && PhaseRules.hasReachedStart(disruption.kind(), disruption.phase());
+        if (isGuardedStop(running, disruption)) {
+            return resolveGuardedStop(state);
+        }
         if (running != null && running.needsExplicitStart() && !startRecorded) {
             return resolveExplicitStop(state, running);
         }
@@ -244,7 +249,8 @@ final class CrashRecovery {
             return new PendingWork.None();
         }
         if (running.needsExplicitStart()) {
-            return new PendingWork.Maintenance(describeStop(node.label(), running));
+            return new PendingWork.Maintenance(
+                    describeStop(node.label(), running), running.kind() == OperationKind.GUARD);
         }
         // The quorum may be permanently lost, so this state must allow a rebuild.
         return new PendingWork.MemberUnhealthy(readError.getMessage());
@@ -407,6 +413,53 @@ final class CrashRecovery {
         return false;
     }
 
+    // Guarded stops
+
+    /** Either source suffices, because the checkpoint can be lost and the record can be removed by force. */
+    private static boolean isGuardedStop(@Nullable OperationCheckpoint running, @Nullable Disruption disruption) {
+        if (running != null && running.mayHaveStoppedEtcd()) {
+            return running.kind() == OperationKind.GUARD;
+        }
+        return disruption != null && disruption.kind() == OperationKind.GUARD && disruption.isKeepingMemberDown();
+    }
+
+    /** Ends a guarded stop once etcd is running and healthy, whether its job has completed or was canceled. */
+    private PendingWork resolveGuardedStop(RecoveryState state) throws OperationStoreException, InterruptedException {
+        StoredDisruption record = state.record();
+        if (record != null && record.disruption().phase() == Phase.RECORD) {
+            completeRecord(record);
+        }
+        Notice notice = Notice.of(state.node().label() + " is under maintenance until etcd is running and healthy.");
+        Optional<String> invocationId = readInvocationWithoutJob();
+        if (invocationId.isEmpty()) {
+            return new PendingWork.Maintenance(notice.withNext(NextCommands.START), /* guarded= */ true);
+        }
+        List<GateView> failedGates = lifecycle
+                .newRecoveryStart(state.node(), state.running(), timer, new LoggingListener())
+                .awaitHealthyWithoutStart(time.after(PASS_TIMEOUT));
+        boolean verified = failedGates.isEmpty();
+        if (!verified && !StartGates.isMismatch(failedGates)) {
+            return new PendingWork.Maintenance(notice.withDetail(Gate.summary(failedGates)), /* guarded= */ true);
+        }
+        // Another job may have been queued during the verification.
+        return invocationId.equals(readInvocationWithoutJob())
+                ? complete(state, verified)
+                : new PendingWork.Maintenance(notice, /* guarded= */ true);
+    }
+
+    /** Returns the invocation ID if etcd is known to be running with no job that could stop it. */
+    private Optional<String> readInvocationWithoutJob() {
+        try {
+            // The job is read first, because a stop job that completes in between then shows in the state.
+            return unit.hasJob()
+                    ? Optional.empty()
+                    : Optional.of(unit.state()).filter(UnitState::isActive).flatMap(UnitState::invocationId);
+        } catch (UnitException e) {
+            log.warn("{}", e.getMessage());
+            return Optional.empty();
+        }
+    }
+
     // Explicit stops
 
     /** Handles a checkpointed stop or reboot lock. The unit state shows whether the stop took effect. */
@@ -463,7 +516,7 @@ final class CrashRecovery {
     }
 
     private static Notice describeStop(String memberLabel, OperationCheckpoint stop) {
-        Notice notice = stop.kind() == OperationKind.STOP
+        Notice notice = stop.kind().isMaintenanceStop()
                 ? Notice.of(memberLabel + " has been stopped for maintenance since " + stop.startedAt() + ".")
                         .withNext(NextCommands.START)
                 : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
@@ -550,7 +603,8 @@ final class CrashRecovery {
     private OperationCheckpoint toCompleted(OperationCheckpoint checkpoint, boolean verified) {
         // An operation that reboots the host can only succeed after the next boot.
         boolean rebooted = checkpoint.isReboot() && checkpoint.mayHaveStoppedEtcd() && isFromPreviousBoot(checkpoint);
-        if (rebooted && verified) {
+        boolean guarded = checkpoint.kind() == OperationKind.GUARD && checkpoint.mayHaveStoppedEtcd();
+        if ((rebooted || guarded) && verified) {
             return checkpoint.withPhase(Phase.CLEANUP).withState(OperationState.SUCCEEDED);
         }
         return (wasRestarted(checkpoint) ? checkpoint.withPhase(Phase.START) : checkpoint)

@@ -127,7 +127,7 @@ public final class DisruptionUnlocker {
     }
 
     private void refuseIfStillDisrupted(Disruption disruption, String label) throws RequestRefusedException {
-        if (disruption.kind() == OperationKind.STOP) {
+        if (disruption.kind().isMaintenanceStop()) {
             throw refusal(Notice.of("Unlock refused: " + label + " was stopped for maintenance.")
                     .withNext(NextCommands.START));
         }

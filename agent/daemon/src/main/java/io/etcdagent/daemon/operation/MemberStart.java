@@ -170,6 +170,14 @@ public final class MemberStart {
         return await(deadline, this::startIfCrashed, observation -> false);
     }
 
+    /** Like {@link #awaitHealthy}, but never starts etcd, because a start would replace a pending stop job. */
+    List<GateView> awaitHealthyWithoutStart(Deadline deadline) throws InterruptedException {
+        return await(
+                deadline,
+                () -> {},
+                observation -> observation.unit().map(MemberStart::hasExited).orElse(false));
+    }
+
     private void startIfCrashed() {
         if (hasCrashed()) {
             startIfNotRunning();

@@ -219,7 +219,7 @@ public record OperationCheckpoint(
         if (isUncommittedMembershipChange()) {
             return previous != null && previous.keepsMemberDown();
         }
-        return (needsExplicitStart() && kind == OperationKind.STOP) || (isRunning() && holdDownReason != null);
+        return (needsExplicitStart() && kind.isMaintenanceStop()) || (isRunning() && holdDownReason != null);
     }
 
     /** Returns whether this is a running membership change that is past its point of no return. */

@@ -407,6 +407,21 @@ public final class OperationRun {
         return Optional.ofNullable(record).map(StoredDisruption::disruption);
     }
 
+    /**
+     * Returns whether an earlier operation holds the disruption record for a stop of the local member. The record of a
+     * reboot lock counts only with its checkpoint, because crash recovery removes it otherwise.
+     */
+    boolean isRecordHeldForStop() throws CoordinationException, OperationStoreException {
+        Disruption held =
+                disruptionRecord.read().map(StoredDisruption::disruption).orElse(null);
+        if (held == null || !node.owns(held) || held.phase() != Phase.HOOK) {
+            return false;
+        }
+        OperationCheckpoint unfinished =
+                store.read().filter(OperationCheckpoint::isRunning).orElse(null);
+        return unfinished == null ? held.isKeepingMemberDown() : unfinished.needsExplicitStart();
+    }
+
     private boolean isReplacedMember(String memberId) {
         JoinPlan join = checkpoint.join();
         return join == null

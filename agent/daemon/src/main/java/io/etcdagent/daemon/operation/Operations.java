@@ -371,9 +371,10 @@ public final class Operations implements AutoCloseable {
                     .withNext(NextCommands.LIST_OPERATIONS);
             throw new RequestRefusedException(Reason.CONFLICT, notice, ConflictView.of(running));
         }
-        boolean endsMaintenance = kind == OperationKind.START || kind.changesLocalMember();
+        boolean allowedInMaintenance =
+                kind == OperationKind.START || kind == OperationKind.GUARD || kind.changesLocalMember();
         if (pendingWork instanceof PendingWork.Cleanup
-                || (pendingWork instanceof PendingWork.Maintenance && !endsMaintenance)) {
+                || (pendingWork instanceof PendingWork.Maintenance && !allowedInMaintenance)) {
             throw pendingWorkRefusal(kind);
         }
     }
@@ -525,7 +526,8 @@ public final class Operations implements AutoCloseable {
     private boolean isIdle() {
         PendingWork pending = pendingWork();
         return pending instanceof PendingWork.None
-                || (pending instanceof PendingWork.Maintenance
+                || (pending instanceof PendingWork.Maintenance maintenance
+                        && !maintenance.guarded()
                         && localEtcd.node().isPresent());
     }
 

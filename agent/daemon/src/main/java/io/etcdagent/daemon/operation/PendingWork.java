@@ -60,7 +60,14 @@ public sealed interface PendingWork {
 
     /**
      * The member is stopped for maintenance, holds the reboot lock, or is held down because starting it is unsafe. Only
-     * a start or a change to its membership is accepted.
+     * a start, a guarded stop or a change to its membership is accepted.
+     *
+     * @param guarded whether systemd stops and starts etcd, so that the maintenance ends without a request
      */
-    record Maintenance(Notice notice) implements PendingWork {}
+    record Maintenance(Notice notice, boolean guarded) implements PendingWork {
+
+        public Maintenance(Notice notice) {
+            this(notice, false);
+        }
+    }
 }

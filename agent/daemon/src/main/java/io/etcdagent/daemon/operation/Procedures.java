@@ -20,7 +20,7 @@ public final class Procedures {
     private final Map<OperationKind, Procedure> byKind = new EnumMap<>(OperationKind.class);
 
     /**
-     * Registers the built-in procedures (restart, stop, start and reboot lock) and the given ones.
+     * Registers the built-in procedures (restart, stop, start, reboot lock and guard) and the given ones.
      *
      * @throws IllegalArgumentException if a kind has more than one procedure
      */
@@ -44,7 +44,13 @@ public final class Procedures {
                 localEtcd,
                 restartOverrides,
                 gates,
-                run -> new RebootLockOperation(run, gates, lifecycle)));
+                run -> new ExternalStopOperation(run, gates, lifecycle)));
+        register(new BuiltInProcedure(
+                OperationKind.GUARD,
+                localEtcd,
+                restartOverrides,
+                gates,
+                run -> new ExternalStopOperation(run, gates, lifecycle)));
         register(new BuiltInProcedure(
                 OperationKind.STOP,
                 localEtcd,

@@ -52,6 +52,21 @@ public interface EtcdUnit {
         return false;
     }
 
+    /** Returns whether a call to {@link #stop} is in progress. Does not block. */
+    default boolean isStopRequested() {
+        return false;
+    }
+
+    /** Returns whether a job for the unit is queued or running, such as a stop that waits for another unit. */
+    default boolean hasJob() throws UnitException {
+        return false;
+    }
+
+    /** Returns whether etcd-agent-guard.service is enabled for the unit. Does not query the service manager. */
+    default boolean isGuarded() {
+        return false;
+    }
+
     /** Returns the timer that starts etcd if the agent dies. */
     RescueTimer rescueTimer();
 }

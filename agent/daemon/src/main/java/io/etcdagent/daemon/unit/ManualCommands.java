@@ -10,7 +10,7 @@ import io.etcdagent.protocol.ShellWords;
  * @param log shows the last lines of etcd's log
  * @param settings shows the unit's configuration
  * @param start starts etcd
- * @param stop stops etcd without any safety checks
+ * @param stop stops etcd, without any safety checks unless the guard is enabled
  */
 public record ManualCommands(String unit, String status, String log, String settings, String start, String stop) {
 

@@ -63,6 +63,8 @@ public final class SystemdUnit implements EtcdUnit {
     private final Path controlGroups;
     private final RescueTimer rescueTimer;
 
+    private volatile boolean stopRequested;
+
     /**
      * Creates an instance without contacting systemd.
      *
@@ -130,6 +132,25 @@ public final class SystemdUnit implements EtcdUnit {
         return DISABLED_STATES.contains(properties.get("UnitFileState"));
     }
 
+    @Override
+    public boolean isStopRequested() {
+        return stopRequested;
+    }
+
+    @Override
+    public boolean hasJob() throws UnitException {
+        return !ServiceProperties.read(systemctl, unit, List.of("Job"))
+                .get("Job")
+                .isEmpty();
+    }
+
+    /** {@inheritDoc} Looks for the link that {@code systemctl enable} creates. */
+    @Override
+    public boolean isGuarded() {
+        return Files.isSymbolicLink(
+                Path.of("/etc/systemd/system", unit.value() + ".wants", "etcd-agent-guard.service"));
+    }
+
     private void requireLoaded(String loadState) throws UnitException {
         switch (loadState) {
             case "loaded" -> {}
@@ -186,10 +207,13 @@ public final class SystemdUnit implements EtcdUnit {
     @Override
     public void stop(Duration timeout) throws UnitException {
         String stopOutcome = "systemctl stop reported success";
+        stopRequested = true;
         try {
             systemctl.stop(unit, timeout);
         } catch (SystemdException e) {
             stopOutcome = String.valueOf(e.getMessage());
+        } finally {
+            stopRequested = false;
         }
         UnitState state = state();
         if (!state.isDown()) {

@@ -14,6 +14,7 @@ import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GatesReport;
+import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
@@ -108,6 +109,8 @@ public final class FakeAgentApi
                 this,
                 this,
                 (requestedBy, reason, force) -> AcceptedRollback.of("cdf818194e3a8c32", 42, List.of("etcd-3"), "r-1"),
+                (request, requestedBy) ->
+                        new GuardResponse(GuardResponse.Decision.WAIT, Notice.of("The job is waiting.")),
                 () -> Samples.BACKUPS,
                 request -> Samples.BACKUPS,
                 () -> Samples.METRICS);

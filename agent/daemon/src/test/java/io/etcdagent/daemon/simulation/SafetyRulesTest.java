@@ -71,7 +71,9 @@ class SafetyRulesTest {
         RETURNING_QUORUM,
         EMPTY_DIRECTORY,
         LARGE_DATABASE,
-        LEARNER;
+        LEARNER,
+        GUARD_KILLS,
+        GUARD_REPEATED_RESTART;
 
         private Scheduler.Scenario scenario() {
             return switch (this) {
@@ -97,6 +99,8 @@ class SafetyRulesTest {
                 case EMPTY_DIRECTORY -> UnusualMemberSimulationTest::emptyDirectoryScenario;
                 case LARGE_DATABASE -> UnusualMemberSimulationTest::largeDatabaseScenario;
                 case LEARNER -> UnusualMemberSimulationTest::learnerScenario;
+                case GUARD_KILLS -> GuardSimulationTest::randomKillsScenario;
+                case GUARD_REPEATED_RESTART -> GuardSimulationTest::repeatedRestartScenario;
             };
         }
     }
@@ -158,6 +162,17 @@ class SafetyRulesTest {
                             "operation/RestartOperation",
                             "return run.undo(e);",
                             "stop.releaseLock(); return run.undo(e);")),
+            new Rule(
+                    "the guard's record is kept while a job is pending",
+                    Simulation.GUARD_KILLS,
+                    new Mutation("operation/CrashRecovery", "return unit.hasJob()", "return unit.hasJob() && false")),
+            new Rule(
+                    "the guard's record is removed only after a second check for jobs",
+                    Simulation.GUARD_REPEATED_RESTART,
+                    new Mutation(
+                            "operation/CrashRecovery",
+                            "return invocationId.equals(readInvocationWithoutJob())",
+                            "return true")),
             new Rule(
                     "no checkpoint is written between stop and start",
                     Simulation.AGENTS,

@@ -91,6 +91,9 @@ final class SimulatedUnit implements EtcdUnit {
     /** Identifies the current stop job, so that the event of a canceled one is ignored. */
     private int stopCount;
 
+    /** Whether a stop or restart job is waiting for the guard. */
+    private boolean jobWaiting;
+
     /**
      * Creates an enabled unit without starting it.
      *
@@ -206,12 +209,18 @@ final class SimulatedUnit implements EtcdUnit {
         queueStop();
     }
 
+    /** Sets whether a job is waiting for the guard. */
+    void setJobWaiting(boolean waiting) {
+        jobWaiting = waiting;
+    }
+
     /** Kills etcd and discards all jobs and timers. */
     void powerOff() {
         if (node.phase() != Phase.DOWN) {
             node.kill();
         }
         poweredOff = true;
+        jobWaiting = false;
         timer.clear();
         autoRestartPending = false;
         stopping = false;
@@ -415,7 +424,18 @@ final class SimulatedUnit implements EtcdUnit {
                 restartCount);
     }
 
-    private ActiveState activeState() {
+    @Override
+    public boolean hasJob() throws UnitException {
+        systemctl("show");
+        return jobWaiting || stopping;
+    }
+
+    @Override
+    public boolean isStopRequested() {
+        return aboutToStop;
+    }
+
+    ActiveState activeState() {
         if (node.phase() == Phase.DOWN) {
             if (autoRestartPending) {
                 return ActiveState.ACTIVATING;

@@ -1,0 +1,38 @@
+package io.etcdagent.ctl;
+
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.GuardResponse;
+import io.etcdagent.protocol.client.AgentException;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+@Command(
+        name = "guard",
+        description = {
+            "Ask whether systemd may stop etcd (for etcd-agent-guard)",
+            "Once etcd-agent-guard.service is enabled, 'systemctl stop', 'systemctl restart' and reboots take one"
+                    + " member down at a time. The service runs this command while the job is pending, so you do not"
+                    + " need to. See THE GUARD in etcd-agent(8).",
+            "The exit status is 0 if the job may proceed, 3 if it must be canceled, and 1 if it must wait."
+        },
+        footer = {"  systemctl enable --now etcd-agent-guard", "  etcd-agentctl guard --job restart"})
+final class GuardCommand implements Subcommand {
+
+    @Option(names = "--job", required = true, paramLabel = "TYPE", description = "stop, restart or reboot")
+    private GuardRequest.Job job = GuardRequest.Job.STOP;
+
+    @Option(names = "--last-attempt", description = "Refuse the job if it would have to wait")
+    private boolean lastAttempt;
+
+    @Override
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+        GuardResponse response = ctl.agent().guard(new GuardRequest(job, lastAttempt));
+        ctl.print(response, result -> NoticeLayout.format(result.notice(), Color.PLAIN));
+        return switch (response.decision()) {
+            case PROCEED -> ExitCode.OK;
+            case WAIT -> ExitCode.FAILED;
+            case REFUSE -> ExitCode.REFUSED;
+        };
+    }
+}

@@ -1,0 +1,96 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.util.List;
+
+/**
+ * Lets another program stop etcd. Writes a disruption record like a {@link StopOperation}, but leaves the stop to a
+ * reboot ({@link OperationKind#REBOOT_LOCK}) or to a pending systemd job ({@link OperationKind#GUARD}).
+ * {@link CrashRecovery} removes the record once the member is back, and a {@link StartOperation} removes it at any
+ * time.
+ *
+ * <p>Never asks systemd to start or stop a unit: that would replace the pending job, and during shutdown systemd
+ * rejects such requests.
+ */
+final class ExternalStopOperation extends Operation {
+
+    private final OperationGates gates;
+    private final SafeStop stop;
+
+    ExternalStopOperation(OperationRun run, OperationGates gates, MemberLifecycle lifecycle) {
+        super(run);
+        this.gates = gates;
+        this.stop = lifecycle.newStop(run, gates);
+    }
+
+    /** Omits the gates of the restart lock and the disruption record, for a member that already holds the record. */
+    static List<GateView> withoutLockGates(List<GateView> gates) {
+        return gates.stream()
+                .filter(gate -> !gate.is(GateId.NO_OTHER_DISRUPTION) && !gate.is(GateId.LOCK_AVAILABLE))
+                .toList();
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
+        OperationKind kind = run.request().kind();
+        try {
+            return kind == OperationKind.GUARD && run.isRecordHeldForStop() ? reuseRecord() : acquireRecord();
+        } catch (CoordinationException | OperationStoreException e) {
+            return OperationAbortedException.failed(e).toResult(kind);
+        }
+    }
+
+    private OperationResult acquireRecord() throws InterruptedException {
+        try {
+            stop.acquireLock();
+            stop.awaitGates();
+            stop.transferLeadership();
+            run.recordInvocationId();
+            stop.writeRecord();
+            stop.recheckAndCommit();
+            // Checkpointed before the caller is notified, because the agent must find the lock after a crash or a
+            // reboot.
+            run.enterPhase(Phase.HOOK, "recording that etcd can be stopped");
+            return OperationResult.of(OperationState.SUCCEEDED, describeSuccess());
+        } catch (OperationAbortedException e) {
+            return run.undo(e);
+        } finally {
+            stop.releaseLock();
+        }
+    }
+
+    /**
+     * Checks the other members again under the existing record. Crash recovery runs on the same thread, so it cannot
+     * remove the record meanwhile, and its next pass finds the pending job.
+     */
+    private OperationResult reuseRecord() {
+        run.events().enterPhase(Phase.CHECK, "checking the gates; this member already holds the disruption record");
+        List<GateView> failedGates = Gate.failed(withoutLockGates(gates.dryRun(run.request())));
+        return failedGates.isEmpty()
+                ? OperationResult.skipped(describeSuccess())
+                : OperationResult.refused(run.request().kind(), failedGates);
+    }
+
+    private Notice describeSuccess() {
+        String label = run.node().label();
+        if (run.request().kind() == OperationKind.GUARD) {
+            return Notice.of(label + " can be stopped now.")
+                    .withDetail("No other member can be stopped until this one is healthy again.");
+        }
+        return Notice.of("The host of " + label + " can be rebooted now.")
+                .withDetail("No other member can be stopped until this one is healthy after the reboot.")
+                .withNext(NextCommands.RELEASE_REBOOT_LOCK);
+    }
+
+    @Override
+    protected OperationResult dryRun() {
+        return dryRun(gates);
+    }
+}

@@ -1,0 +1,357 @@
+package io.etcdagent.daemon.simulation;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.simulation.SimulatedGuard.State;
+import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.GuardRequest.Job;
+import io.etcdagent.protocol.GuardResponse.Decision;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Random;
+import java.util.function.Consumer;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Simulates systemd jobs that stop, restart and reboot the members through the guard. */
+class GuardSimulationTest {
+
+    private static final Duration SETTLE_TIME = Duration.ofSeconds(20);
+    private static final Duration MAX_EXEMPT_DELAY = Duration.ofSeconds(1);
+    private static final Duration CONVERGENCE_TIMEOUT = Duration.ofMinutes(15);
+
+    private static final class Cluster {
+
+        private final Scheduler scheduler;
+        private final SimulatedEtcd etcd;
+        private final SimulatedClients clients;
+        private final List<SimulatedHost> hosts;
+        private final SimulatedHost host;
+        private final SimulatedHost peer;
+
+        private Cluster(Scheduler scheduler, int size) {
+            this.scheduler = scheduler;
+            etcd = new SimulatedEtcd(scheduler);
+            hosts = SimulatedHost.createCluster(
+                    scheduler,
+                    etcd,
+                    IntStream.rangeClosed(1, size)
+                            .mapToObj(number -> "host" + number)
+                            .toList());
+            host = hosts.get(0);
+            peer = hosts.get(1);
+            clients = new SimulatedClients(scheduler, etcd);
+            clients.start(Duration.ofSeconds(3));
+            settle();
+        }
+
+        /** Returns a cluster in which only guarded jobs and operations take members down, one at a time. */
+        private static Cluster withInvariants(Scheduler scheduler, int size) {
+            Cluster cluster = new Cluster(scheduler, size);
+            scheduler.addInvariant(
+                    "at most one member is down",
+                    () -> cluster.hosts.stream().filter(cluster::isDown).count() <= 1);
+            scheduler.addInvariant(
+                    "a member that is down has the disruption record",
+                    () -> cluster.hosts.stream().filter(cluster::isDown).allMatch(cluster::hasRecord));
+            return cluster;
+        }
+
+        private void settle() {
+            scheduler.sleep(SETTLE_TIME, "settle");
+        }
+
+        private boolean isDown(SimulatedHost target) {
+            return target.unit().isStopping() || etcd.node(target.name()).phase() != EtcdNode.Phase.READY;
+        }
+
+        private boolean hasRecord(SimulatedHost target) {
+            return etcd.committedKeys(SimulatedAgent.KEYS.disruption()).stream()
+                    .anyMatch(key -> key.value().contains("\"host\":\"" + target.name() + "\""));
+        }
+
+        private SimulatedGuard submit(SimulatedHost target, Job job) {
+            return SimulatedGuard.submit(scheduler, target, job);
+        }
+
+        private List<SimulatedGuard> submitOnAll(Job job) {
+            return hosts.stream().map(target -> submit(target, job)).toList();
+        }
+
+        private HealthReport health(SimulatedHost target) throws Exception {
+            return target.call(api -> api.health().freshHealth()).orElseThrow();
+        }
+
+        private CheckState guardCheck(SimulatedHost target) throws Exception {
+            return health(target).checks().stream()
+                    .filter(check -> check.id().equals("guard"))
+                    .findFirst()
+                    .orElseThrow()
+                    .state();
+        }
+
+        private void assertExempt(SimulatedHost target) {
+            long deadline = scheduler.deadlineAfter(MAX_EXEMPT_DELAY);
+            assertEquals(Decision.PROCEED, SimulatedGuard.ask(target, new GuardRequest(Job.RESTART, false)));
+            assertTrue(scheduler.nanos() < deadline, "the job was delayed");
+        }
+
+        private void assertConverges() {
+            long deadline = scheduler.deadlineAfter(CONVERGENCE_TIMEOUT);
+            while (hosts.stream().anyMatch(target -> isDown(target) || hasRecord(target) || !target.isIdle())) {
+                assertTrue(scheduler.nanos() < deadline, "the cluster did not converge");
+                scheduler.sleep(Duration.ofSeconds(2), "await convergence");
+            }
+            assertEquals(
+                    List.of(), clients.missingFrom(etcd.servingClusters().get(0).data()));
+        }
+    }
+
+    private static void assertAllEndIn(State expected, List<SimulatedGuard> jobs) {
+        jobs.forEach(job -> assertEquals(expected, job.awaitEnd()));
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"RESTART", "REBOOT"})
+    @Tag("long")
+    void job_onAllHosts_proceedsOneAtATime(Job job) {
+        Scheduler.runMany(10, scheduler -> {
+            Cluster cluster =
+                    Cluster.withInvariants(scheduler, scheduler.random().nextBoolean() ? 3 : 5);
+
+            assertAllEndIn(State.PROCEEDED, cluster.submitOnAll(job));
+
+            cluster.assertConverges();
+        });
+    }
+
+    /** Kills agents and guards after a random number of steps, while jobs and an operation compete for the lock. */
+    static void randomKillsScenario(Scheduler scheduler) {
+        Random random = scheduler.random();
+        Cluster cluster = Cluster.withInvariants(scheduler, 3);
+        if (random.nextInt(3) == 0) {
+            cluster.peer.submit(OperationKind.RESTART);
+        }
+        List<SimulatedHost> targets = List.of(cluster.host, cluster.hosts.get(2));
+        List<SimulatedGuard> jobs = new ArrayList<>();
+        for (SimulatedHost target : targets) {
+            SimulatedGuard job = cluster.submit(target, Job.RESTART);
+            job.delayStop(scheduler.randomLogDuration(Duration.ofSeconds(30)));
+            jobs.add(job);
+        }
+        for (int faults = 1 + random.nextInt(4); faults > 0; faults--) {
+            scheduler.sleepSteps(random.nextInt(600));
+            int index = random.nextInt(jobs.size());
+            SimulatedHost target = targets.get(index);
+            switch (random.nextInt(5)) {
+                case 0 -> jobs.get(index).kill();
+                case 1 -> target.checkpoints().failNextWrites(1 + random.nextInt(2));
+                case 2 -> target.restartAgent();
+                default -> target.crash(scheduler.randomLogDuration(Duration.ofMinutes(1)));
+            }
+        }
+        jobs.forEach(SimulatedGuard::awaitEnd);
+        targets.forEach(target -> target.checkpoints().failNextWrites(0));
+        cluster.assertConverges();
+    }
+
+    @Test
+    @Tag("long")
+    void restart_agentsAndGuardsKilledAtRandomSteps_preservesInvariants() {
+        Scheduler.runMany(200, GuardSimulationTest::randomKillsScenario);
+    }
+
+    /** The phase {@code CLEANUP} is the checkpoint after the verification. */
+    @ParameterizedTest
+    @EnumSource(names = {"QUEUE", "CHECK", "MOVE_LEADER", "RECORD", "HOOK", "CLEANUP"})
+    @Tag("long")
+    void restart_agentOrGuardKilledInPhase_preservesInvariants(Phase phase) {
+        for (boolean killGuard : List.of(false, true)) {
+            for (boolean afterWrite : List.of(false, true)) {
+                Scheduler.runMany(2, scheduler -> killInPhase(scheduler, phase, killGuard, afterWrite));
+            }
+        }
+    }
+
+    private static void killInPhase(Scheduler scheduler, Phase phase, boolean killGuard, boolean afterWrite) {
+        Cluster cluster = Cluster.withInvariants(scheduler, 3);
+        List<SimulatedGuard> jobs = new ArrayList<>();
+        List<Phase> kills = new ArrayList<>();
+        Consumer<OperationCheckpoint> kill = checkpoint -> {
+            if (checkpoint.phase() == phase && kills.isEmpty()) {
+                kills.add(phase);
+                if (killGuard) {
+                    jobs.get(0).kill();
+                } else {
+                    cluster.host.crash(Duration.ofSeconds(2));
+                }
+            }
+        };
+        if (afterWrite) {
+            cluster.host.checkpoints().afterWrite(kill);
+        } else {
+            cluster.host.checkpoints().beforeWrite(kill);
+        }
+        cluster.hosts.forEach(target -> jobs.add(cluster.submit(target, Job.RESTART)));
+
+        assertEquals(
+                killGuard && phase != Phase.CLEANUP ? State.CANCELED : State.PROCEEDED,
+                jobs.get(0).awaitEnd());
+        assertAllEndIn(State.PROCEEDED, jobs.subList(1, jobs.size()));
+        cluster.assertConverges();
+        cluster.settle();
+        assertEquals(List.of(phase), kills);
+    }
+
+    /** The second job is queued around the time at which the agent verifies the first restart. */
+    static void repeatedRestartScenario(Scheduler scheduler) {
+        Cluster cluster = Cluster.withInvariants(scheduler, 3);
+        assertEquals(State.PROCEEDED, cluster.submit(cluster.host, Job.RESTART).awaitEnd());
+        SimulatedGuard peerJob = cluster.submit(cluster.peer, Job.RESTART);
+        scheduler.waitUntil(() -> !cluster.isDown(cluster.host), CONVERGENCE_TIMEOUT, "await the start");
+        scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(4)), "let the agent verify");
+        SimulatedGuard secondJob = cluster.submit(cluster.host, Job.RESTART);
+        secondJob.delayStop(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(10)));
+
+        assertAllEndIn(State.PROCEEDED, List.of(secondJob, peerJob));
+        cluster.assertConverges();
+    }
+
+    @Test
+    @Tag("long")
+    void restart_repeatedImmediately_keepsRecordForSecondJob() {
+        Scheduler.runMany(10, GuardSimulationTest::repeatedRestartScenario);
+    }
+
+    @Test
+    @Tag("long")
+    void stop_isMaintenanceUntilNextStart() {
+        Scheduler.runMany(6, scheduler -> {
+            Cluster cluster = Cluster.withInvariants(scheduler, 3);
+            assertEquals(State.PROCEEDED, cluster.submit(cluster.host, Job.STOP).awaitEnd());
+            if (scheduler.random().nextBoolean()) {
+                cluster.host.checkpoints().wipe();
+            }
+            cluster.host.crash(Duration.ofSeconds(2));
+
+            assertEquals(
+                    State.CANCELED, cluster.submit(cluster.peer, Job.RESTART).awaitEnd());
+
+            assertTrue(cluster.host.unit().isAwaitingStartRequest());
+            assertEquals(CheckState.WARNING, cluster.guardCheck(cluster.peer));
+            for (SimulatedHost target : cluster.hosts) {
+                assertEquals(
+                        "host1",
+                        Objects.requireNonNull(cluster.health(target).disruption())
+                                .host());
+            }
+            if (scheduler.random().nextBoolean()) {
+                cluster.host.unit().startByHand();
+            } else {
+                cluster.host.submit(OperationKind.START);
+            }
+            assertEquals(
+                    State.PROCEEDED, cluster.submit(cluster.peer, Job.RESTART).awaitEnd());
+            cluster.assertConverges();
+            assertEquals(CheckState.OK, cluster.guardCheck(cluster.peer));
+        });
+    }
+
+    @Test
+    void restart_preflightFailsOnAllHosts_isCanceledWithoutWaiting() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = Cluster.withInvariants(scheduler, 3);
+            cluster.hosts.forEach(SimulatedHost::setForceNewCluster);
+            long deadline = scheduler.deadlineAfter(SETTLE_TIME);
+
+            assertAllEndIn(State.CANCELED, cluster.submitOnAll(Job.RESTART));
+
+            assertTrue(scheduler.nanos() < deadline);
+            assertEquals(CheckState.WARNING, cluster.guardCheck(cluster.host));
+            // The operator may be stopping etcd to fix the settings.
+            assertEquals(State.PROCEEDED, cluster.submit(cluster.host, Job.STOP).awaitEnd());
+        });
+    }
+
+    @Test
+    void restart_memberHoldsRecordAndPeerIsDown_waits() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.host.submit(OperationKind.REBOOT_LOCK);
+            cluster.settle();
+            cluster.peer.unit().stopByHand();
+            cluster.settle();
+
+            SimulatedGuard job = cluster.submit(cluster.host, Job.REBOOT);
+            cluster.settle();
+            assertEquals(State.WAITING, job.state());
+
+            cluster.peer.unit().startByHand();
+            assertEquals(State.PROCEEDED, job.awaitEnd());
+            cluster.assertConverges();
+        });
+    }
+
+    /** The latest health check still shows the member as down. */
+    @Test
+    void restart_memberHasJustRecovered_isNotExempt() {
+        Scheduler.runMany(5, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 5);
+            cluster.peer.unit().stopByHand();
+            cluster.host.unit().stopByHand();
+            cluster.settle();
+            cluster.host.unit().startByHand();
+            scheduler.waitUntil(() -> !cluster.isDown(cluster.host), CONVERGENCE_TIMEOUT, "await the start");
+
+            assertEquals(Decision.WAIT, SimulatedGuard.ask(cluster.host, new GuardRequest(Job.RESTART, false)));
+        });
+    }
+
+    @Test
+    void restart_noQuorumOrIsolatedOrTwoMembers_isExempt() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.etcd.isolate(cluster.host.name());
+            cluster.settle();
+            cluster.assertExempt(cluster.host);
+
+            cluster.hosts.get(2).unit().stopByHand();
+            cluster.settle();
+            cluster.assertExempt(cluster.peer);
+        });
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 2);
+            cluster.assertExempt(cluster.host);
+            assertFalse(cluster.hasRecord(cluster.host));
+        });
+    }
+
+    @Test
+    void stop_byAgent_isExemptOnlyDuringTheStop() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            List<Decision> decisions = new ArrayList<>();
+            Runnable ask = () -> decisions.add(SimulatedGuard.ask(cluster.host, new GuardRequest(Job.STOP, false)));
+            cluster.host.unit().beforeTimerCheck(ask);
+            cluster.host.unit().beforeStop(ask);
+
+            cluster.host.submit(OperationKind.RESTART);
+            cluster.settle();
+
+            assertEquals(List.of(Decision.WAIT, Decision.PROCEED), decisions);
+            cluster.assertConverges();
+        });
+    }
+}

@@ -1,0 +1,122 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.http.ApiException;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.GuardRequest.Job;
+import io.etcdagent.protocol.GuardResponse;
+import io.etcdagent.protocol.GuardResponse.Decision;
+import java.time.Duration;
+import java.util.Optional;
+
+/** One systemd job for etcd, and the run of etcd-agent-guard that holds it back. */
+final class SimulatedGuard {
+
+    /** The {@code GUARD_TIMEOUT} setting. */
+    static final Duration TIMEOUT = Duration.ofMinutes(5);
+
+    private static final Duration RETRY_DELAY = Duration.ofSeconds(1);
+
+    enum State {
+        WAITING,
+        PROCEEDED,
+        CANCELED
+    }
+
+    private final Scheduler scheduler;
+    private final SimulatedHost host;
+    private final Job job;
+    private final SimulatedTime process;
+
+    private State state = State.WAITING;
+
+    /** The time between the permission and the stop, during which systemd stops other units. */
+    private Duration stopDelay = Duration.ZERO;
+
+    private SimulatedGuard(Scheduler scheduler, SimulatedHost host, Job job) {
+        this.scheduler = scheduler;
+        this.host = host;
+        this.job = job;
+        process = scheduler.newProcess("guard on " + host.name());
+    }
+
+    /** Queues the job on a host whose agent is running, and returns without waiting. */
+    static SimulatedGuard submit(Scheduler scheduler, SimulatedHost host, Job job) {
+        SimulatedGuard guard = new SimulatedGuard(scheduler, host, job);
+        scheduler.record("systemctl " + job.wireName() + " on " + host.name());
+        host.unit().setJobWaiting(true);
+        guard.process.start("wait", guard::awaitPermission);
+        return guard;
+    }
+
+    /** Sends one request, and returns {@code WAIT} if the agent does not respond. */
+    static Decision ask(SimulatedHost host, GuardRequest request) {
+        try {
+            Optional<GuardResponse> response = host.call(api -> api.guard().decide(request, "root"));
+            return response.map(GuardResponse::decision).orElse(Decision.WAIT);
+        } catch (ApiException | RequestRefusedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    State state() {
+        return state;
+    }
+
+    void delayStop(Duration delay) {
+        stopDelay = delay;
+    }
+
+    /** Blocks until the job has proceeded or was canceled. */
+    State awaitEnd() {
+        scheduler.waitUntil(() -> state != State.WAITING, TIMEOUT.multipliedBy(5), "await job on", host.name());
+        return state;
+    }
+
+    /** Kills the guard. Its {@code ExecStopPost=} then cancels a stop or a restart. */
+    void kill() {
+        if (state == State.WAITING && job != Job.REBOOT) {
+            cancel();
+            process.kill();
+            scheduler.yieldToOthers("yield");
+        }
+    }
+
+    private void awaitPermission() {
+        long deadline = scheduler.deadlineAfter(TIMEOUT);
+        while (host.unit().activeState() == ActiveState.ACTIVE) {
+            boolean lastAttempt = job != Job.REBOOT && scheduler.nanos() >= deadline;
+            Decision decision = ask(host, new GuardRequest(job, lastAttempt));
+            if (decision == Decision.PROCEED) {
+                break;
+            }
+            if (decision == Decision.REFUSE || lastAttempt) {
+                cancel();
+                return;
+            }
+            scheduler.sleep(RETRY_DELAY, "retry delay");
+        }
+        scheduler.sleep(stopDelay, "stop other units");
+        proceed();
+    }
+
+    private void cancel() {
+        scheduler.record("the job on " + host.name() + " is canceled");
+        state = State.CANCELED;
+        host.unit().setJobWaiting(false);
+    }
+
+    private void proceed() {
+        state = State.PROCEEDED;
+        if (job == Job.REBOOT) {
+            host.reboot();
+            return;
+        }
+        host.unit().stopByHand();
+        host.unit().setJobWaiting(false);
+        if (job == Job.RESTART) {
+            host.unit().startByHand();
+        }
+    }
+}

@@ -1,0 +1,218 @@
+# shellcheck shell=bash
+# Host scenarios for etcd-agent-guard.service. Sourced after long.sh. The conventions of scenarios.sh apply. The guard
+# stays enabled after each scenario.
+# shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
+
+guard_rounds=${GUARD_ROUNDS:-20}
+
+# The time by which the guard may delay a job that needs no lock, in milliseconds.
+guard_max_delay=${GUARD_MAX_DELAY:-1000}
+
+scenario_guard_serializes_restarts() {
+    local round stalls=()
+    assert for_each_host enable_guard || return 1
+    for ((round = 1; round <= guard_rounds; round++)); do
+        assert for_each_host restart_etcd && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
+        stalls+=("$(awk '$1 == "stall" { print $2 }' <<<"$report")")
+    done
+    log "    longest write stall of each round, in ms: $(printf '%s\n' "${stalls[@]}" | sort -n | xargs)"
+    # The second job is queued while the agent verifies the first.
+    expected_down=("${cluster_hosts[@]}")
+    assert for_each_host restart_etcd_twice
+}
+
+scenario_guard_cancels_restart_with_broken_setting() {
+    local old_pids
+    old_pids=$(etcd_pids)
+    assert for_each_host enable_guard && assert for_each_host break_setting || return 1
+    # The second attempt shows that the guard is active again after it has canceled a job.
+    assert for_each_host restart_is_canceled && assert for_each_host restart_is_canceled &&
+        assert exits_with 1 on_host host1 sh -c 'systemctl restart etcd || systemctl restart etcd' && assert await 30 guard_is_active host1 &&
+        assert guard_reports host1 'preflight: ' && assert [ "$(etcd_pids)" = "$old_pids" ] && assert for_each_host repair_setting
+}
+
+scenario_guard_treats_stop_as_maintenance() {
+    local name old_pid
+    expected_down=(host1)
+    old_pid=$(main_pid host2 etcd)
+    assert for_each_host enable_guard && assert on_host host1 systemctl stop etcd || return 1
+    for name in "${cluster_hosts[@]}"; do assert await 30 health_mentions "$name" 'stop of etcd.service by systemd' || return 1; done
+    assert add_drop_in host2 etcd-agent-guard.service '[Service]' Environment=GUARD_TIMEOUT=3 &&
+        assert exits_with 1 on_host host2 systemctl stop etcd && assert await 30 guard_is_active host2 && assert restart_is_canceled host2 &&
+        assert guard_reports host2 'is under maintenance' && assert remove_drop_ins host2 etcd-agent-guard.service || return 1
+    # A restart replaces a waiting stop, and a start cancels that.
+    assert on_host host2 systemctl stop --no-block etcd && assert await 60 guard_is_waiting host2 &&
+        assert on_host host2 systemctl restart --no-block etcd && assert on_host host2 systemctl stop --no-block etcd &&
+        assert on_host host2 systemctl start etcd && assert await 30 guard_is_active host2 || return 1
+    assert [ "$(main_pid host2 etcd)" = "$old_pid" ] && assert exits_with 3 on_host host1 systemctl is-active etcd &&
+        assert on_host host1 systemctl start etcd && assert await 30 guard_is_active host1
+}
+
+# host1 is stopped for maintenance throughout, so any job on host2 that is not exempt would wait.
+scenario_guard_never_traps_operator() {
+    assert for_each_host enable_guard && assert exits_with 0 ctl host1 stop && assert guard_was_fast host1 "the agent's operation" || return 1
+
+    assert on_host host2 systemctl stop etcd-agent && assert on_host host2 systemctl stop etcd && assert guard_was_fast host2 'no agent' &&
+        assert await 60 api_reports host3 /v1/health '"verdict":"unavailable"' && assert on_host host3 systemctl stop etcd &&
+        assert guard_was_fast host3 'no quorum' && assert on_host host3 systemctl start --no-block etcd &&
+        assert on_host host2 systemctl start etcd etcd-agent && assert await_serving host2 || return 1
+
+    assert on_host host2 systemctl kill -s KILL etcd && assert await 60 etcd_was_auto_restarted host2 && assert await_serving host2 &&
+        assert guard_was_fast host2 'a crash' || return 1
+
+    assert on_host host2 systemctl kill -s STOP etcd && assert await 60 api_reports host2 /v1/health '"verdict":"unavailable"' &&
+        assert restart_etcd host2 && assert await_serving host2 && assert guard_was_fast host2 'a frozen member' || return 1
+
+    assert queue_restart host2 && assert on_host host2 timeout 60 systemctl restart --job-mode=ignore-dependencies etcd &&
+        assert wait_for_background && assert await_serving host2 || return 1
+
+    assert queue_restart host2 && assert on_host host2 systemctl --no-block poweroff &&
+        assert await 60 has_exited "$(cat "$hosts_work/host2/nspawn")" && assert complete_reboot host2 || return 1
+
+    # Several members were down on purpose, so only the writes are checked.
+    assert exits_with 0 ctl host1 start && assert await_idle_cluster && assert collect_report && assert grep -qx 'lost 0' <<<"$report" || return 1
+    expected_down=(host1)
+    assert exits_with 0 ctl host1 restart
+}
+
+# The simulation covers the steps within the agent's operation, which are too short for a breakpoint.
+scenario_guard_survives_kills() {
+    local phase old_pid
+    assert for_each_host enable_guard && assert on_host host1 systemctl stop etcd || return 1
+    old_pid=$(main_pid host2 etcd)
+    assert queue_restart host2 && assert on_host host2 systemctl kill -s KILL etcd-agent-guard && wait_for_background &&
+        assert [ "$exit_status" = 1 ] && assert await 30 guard_is_active host2 || return 1
+    assert queue_restart host2 && assert kill_and_await_agent host2 && assert [ "$(main_pid host2 etcd)" = "$old_pid" ] &&
+        assert on_host host1 systemctl start etcd && wait_for_background && assert [ "$exit_status" = 0 ] &&
+        assert await_idle_cluster && assert verify_report host1 host2 && assert install_breakpoints host1 || return 1
+    for phase in stop start started; do
+        assert set_breakpoint host1 "$phase" && assert on_host host1 systemctl restart --no-block etcd && assert await 60 is_at_breakpoint host1 &&
+            assert queue_restart host2 && assert kill_and_await_agent host1 && assert clear_breakpoint host1 && wait_for_background &&
+            assert [ "$exit_status" = 0 ] && assert await_idle_cluster || return 1
+    done
+    expected_down=(host1 host2)
+    assert remove_drop_ins host1 etcd.service
+}
+
+scenario_guard_serializes_package_reinstallation() {
+    expected_down=("${cluster_hosts[@]}")
+    assert for_each_host enable_guard && assert for_each_host download_etcd_package && assert for_each_host reinstall_etcd_package
+}
+
+# needrestart restarts the agent and etcd with one command.
+scenario_guard_serializes_needrestart() {
+    local old_pid
+    expected_down=("${cluster_hosts[@]}")
+    old_pid=$(main_pid host1 etcd-agent)
+    assert for_each_host enable_guard && assert for_each_host install_on_host needrestart && assert for_each_host replace_programs &&
+        assert for_each_host run_needrestart && assert await 60 agent_was_restarted host1 "$old_pid"
+}
+
+scenario_guard_serializes_ansible_handlers() {
+    expected_down=("${cluster_hosts[@]}")
+    assert for_each_host enable_guard && assert for_each_host install_on_host ansible-core && assert for_each_host run_playbook
+}
+
+scenario_guard_serializes_reboots() {
+    local old_boot_ids
+    expected_down=("${cluster_hosts[@]}")
+    old_boot_ids=$(boot_ids)
+    assert for_each_host enable_guard && assert for_each_host expose_boot_id && assert await_idle_cluster &&
+        assert for_each_host reboot_host && assert for_each_host complete_reboot && assert await_idle_cluster &&
+        assert boot_ids_changed "$old_boot_ids" && assert for_each_host guard_is_active
+}
+
+scenario_guard_ignores_changes_of_our_package() {
+    local old_pids
+    old_pids=$(etcd_pids)
+    assert for_each_host enable_guard && assert for_each_host install_agent && assert for_each_host guard_is_active &&
+        assert for_each_host remove_agent && assert for_each_host install_agent && assert await 30 for_each_host guard_is_active &&
+        assert for_each_host remove_agent && assert for_each_host purge_agent &&
+        assert [ -z "$(etcdctl_with_long_timeout host1 get /etcd-agent/disruption)" ] &&
+        assert for_each_host install_agent && assert [ "$(etcd_pids)" = "$old_pids" ]
+}
+
+enable_guard() { on_host "$1" systemctl enable --now -q etcd-agent-guard; }
+guard_is_active() { on_host "$1" systemctl -q is-active etcd-agent-guard; }
+restart_etcd() { on_host "$1" systemctl restart etcd; }
+restart_etcd_twice() { on_host "$1" sh -c 'systemctl restart etcd && systemctl restart etcd'; }
+reboot_host() { on_host "$1" shutdown -r now; }
+etcd_pids() { local name; for name in "${cluster_hosts[@]}"; do main_pid "$name" etcd; done; }
+etcd_was_auto_restarted() { [ "$(on_host "$1" systemctl show -P NRestarts etcd)" != 0 ]; }
+break_setting() { echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root "$1")/etc/default/etcd"; }
+repair_setting() { on_host "$1" sed -i /^ETCD_QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd; }
+
+# api_reports HOST PATH TEXT
+api_reports() { [[ $(api "$1" "$2") = *"$3"* ]]; }
+
+# await_serving HOST: waits until the member serves, its guard is active, and its agent has seen it.
+await_serving() {
+    await 60 member_is_healthy "$1" && await 60 guard_is_active "$1" && await 60 agent_responds "$1" && api "$1" '/v1/health?fresh=true' >/dev/null
+}
+
+restart_is_canceled() { exits_with 1 restart_etcd "$1" && output_contains canceled && await 30 guard_is_active "$1"; }
+
+# guard_reports HOST TEXT: succeeds if the guard's status and the health report give this reason for a canceled job.
+guard_reports() {
+    exits_with 0 on_host "$1" systemctl status --full etcd-agent-guard && output_contains 'was canceled' && output_contains "$2" || return 1
+    output=$(ctl "$1" health | grep 'warning *guard')
+    output_contains "$2"
+}
+
+# guard_was_fast HOST CASE: checks the duration of the guard's latest stop, which is the delay of etcd's job.
+guard_was_fast() {
+    local start end
+    start=$(on_host "$1" systemctl show -P ActiveExitTimestampMonotonic etcd-agent-guard)
+    end=$(on_host "$1" systemctl show -P InactiveEnterTimestampMonotonic etcd-agent-guard)
+    log "    delay for $2: $(((end - start) / 1000)) ms"
+    [ "$start" -gt 0 ] && [ "$end" -ge "$start" ] && [ $(((end - start) / 1000)) -lt "$guard_max_delay" ]
+}
+
+# queue_restart HOST: restarts etcd in the background, and returns when the guard reports that the job is waiting.
+queue_restart() { await 30 guard_is_active "$1" && run_in_background restart_etcd "$1" && await 60 guard_is_waiting "$1"; }
+
+guard_is_waiting() {
+    on_host "$1" journalctl "_SYSTEMD_INVOCATION_ID=$(on_host "$1" systemctl show -P InvocationID etcd-agent-guard)" | grep 'is waiting' >/dev/null
+}
+
+kill_and_await_agent() {
+    local old_pid
+    old_pid=$(main_pid "$1" etcd-agent)
+    kill_agent "$1" && await 60 agent_was_restarted "$1" "$old_pid"
+}
+
+# apt_for_host HOST ARGUMENTS…: runs apt-get in the host's file system, from outside, because hosts have no Internet access.
+apt_for_host() {
+    { run_in_base "$(host_root "$1")" apt-get update && run_in_base "$(host_root "$1")" apt-get -y --no-install-recommends "${@:2}"; } \
+        >"$hosts_work/$1/apt.log" 2>&1 || fail "$(tail -n 5 "$hosts_work/$1/apt.log")"
+}
+
+# install_on_host PACKAGE HOST
+install_on_host() { apt_for_host "$2" install "$1"; }
+download_etcd_package() { apt_for_host "$1" install --download-only --reinstall etcd-server; }
+reinstall_etcd_package() { exits_with 0 on_host "$1" sh -c 'dpkg -i /var/cache/apt/archives/etcd-server_*.deb'; }
+
+# Replaces the programs with copies, as an upgrade does.
+replace_programs() {
+    # shellcheck disable=SC2016 # expanded on the test host
+    on_host "$1" sh -c 'for unit in etcd etcd-agent; do
+        program=$(readlink "/proc/$(systemctl show -P MainPID $unit)/exe") && cp -p "$program" "$program.new" && mv "$program.new" "$program" || exit
+    done'
+}
+
+run_needrestart() { exits_with 0 on_host "$1" needrestart -l -r a; }
+
+run_playbook() {
+    cat >"$(host_root "$1")/root/etcd.yml" <<'END'
+- hosts: localhost
+  gather_facts: false
+  tasks:
+    - name: Configure etcd
+      lineinfile: { path: /etc/default/etcd, line: ETCD_SNAPSHOT_COUNT=50000 }
+      notify: Restart etcd
+  handlers:
+    - name: Restart etcd
+      service: { name: etcd, state: restarted }
+END
+    exits_with 0 on_host "$1" ansible-playbook /root/etcd.yml
+}

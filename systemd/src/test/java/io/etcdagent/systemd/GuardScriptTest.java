@@ -1,0 +1,215 @@
+package io.etcdagent.systemd;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** Runs the shipped {@code etcd-agent-guard} with stubs that read the state of systemd from files. */
+class GuardScriptTest {
+
+    private static final Path SCRIPT =
+            Path.of("src/main/units/etcd-agent-guard").toAbsolutePath();
+    private static final String RESTART_JOB = "7 etcd.service restart waiting\n";
+    private static final String RESTART_GUARD = "restart --no-block etcd-agent-guard.service";
+    private static final String CRASHED_AGENT = "ActiveState=activating SubState=auto-restart NRestarts=0 Job=";
+
+    @TempDir
+    Path directory;
+
+    private final Map<String, String> environment =
+            new HashMap<>(Map.of("GUARD_UNIT", "etcd.service", "GUARD_TIMEOUT", "300"));
+
+    @BeforeEach
+    void createStubs() throws IOException {
+        environment.put("PATH", directory + ":" + System.getenv("PATH"));
+        StubScript.write(directory.resolve("sleep"), "");
+        StubScript.write(directory.resolve("systemctl"), """
+                case $* in
+                    *list-jobs) [ ! -e fail-once ] || { rm fail-once; exit 1; }; cat jobs ;;
+                    show*etcd-agent.service) tr ' ' '\\n' <agent ;;
+                    show*) cat etcd ;;
+                    cancel*) echo "$*" >>changes; mv next-jobs jobs; : >next-jobs ;;
+                    *) echo "$*" >>changes ;;
+                esac""");
+        write("jobs", RESTART_JOB);
+        write("etcd", "active");
+        write("agent", "ActiveState=active SubState=running NRestarts=0 Job=");
+        write("calls", "");
+        write("changes", "");
+        write("next-jobs", "");
+        respond("exit 0");
+    }
+
+    private void write(String file, String content) throws IOException {
+        Files.writeString(directory.resolve(file), content);
+    }
+
+    /** Sets the commands that the stub of etcd-agentctl runs for its first call, its second call, and so on. */
+    private void respond(String... commands) throws IOException {
+        write("responses", String.join("\n", commands) + "\n");
+        StubScript.write(directory.resolve("etcd-agentctl"), """
+                shift 4
+                echo "$*" >>calls
+                eval "$(sed -n "$(wc -l <calls)p" responses)"
+                exit 3""");
+    }
+
+    private int run(String command) throws IOException {
+        return new Command(
+                        List.of("sh", SCRIPT.toString(), command),
+                        Duration.ofSeconds(60),
+                        Optional.of(environment),
+                        Optional.of(directory))
+                .run()
+                .exitStatus();
+    }
+
+    /** Returns the commands that change systemd's state. */
+    private List<String> changes() throws IOException {
+        return Files.readAllLines(directory.resolve("changes"));
+    }
+
+    /** Returns the requests to the agent. */
+    private List<String> calls() throws IOException {
+        return Files.readAllLines(directory.resolve("calls"));
+    }
+
+    private static String shutdownJobs(String target) {
+        return "8 etcd.service stop waiting\n9 shutdown.target start waiting\n10 " + target + " start waiting\n";
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "7 etcd.service restart waiting, restart",
+        "7 etcd.service stop waiting, stop",
+        "7 etcd.service start waiting, ''",
+        "7 my-etcd.service stop waiting, ''",
+        "7 etcd-agent-guard.service stop running, ''"
+    })
+    void wait_job_asksOnlyIfItStopsEtcd(String job, String request) throws IOException {
+        write("jobs", job);
+
+        assertEquals(0, run("wait"));
+        assertEquals(request.lines().toList(), calls());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"reboot.target, reboot", "kexec.target, reboot", "soft-reboot.target, ''", "poweroff.target, ''"})
+    void wait_shutdown_asksOnlyForRebootsThatChangeBootId(String target, String request) throws IOException {
+        write("jobs", shutdownJobs(target));
+
+        assertEquals(0, run("wait"));
+        assertEquals(request.lines().toList(), calls());
+    }
+
+    @Test
+    void wait_etcdHasCrashed_succeedsWithoutAsking() throws IOException {
+        write("etcd", "activating");
+
+        assertEquals(0, run("wait"));
+        assertEquals(List.of(), calls());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "ActiveState=inactive SubState=dead NRestarts=0 Job=, 0",
+        "ActiveState=failed SubState=failed NRestarts=0 Job=, 0",
+        CRASHED_AGENT + ", 0",
+        "ActiveState=activating SubState=start NRestarts=9 Job=5, 0",
+        "ActiveState=activating SubState=start NRestarts=0 Job=5, 1",
+        "ActiveState=deactivating SubState=stop-sigterm NRestarts=2 Job=5, 1",
+        "ActiveState=inactive SubState=dead NRestarts=0 Job=5, 1"
+    })
+    void wait_agentNotActive_asksOnlyIfItIsBeingRestarted(String properties, int requests) throws IOException {
+        write("agent", properties);
+
+        assertEquals(0, run("wait"));
+        assertEquals(requests, calls().size());
+    }
+
+    @Test
+    void wait_agentCrashesMeanwhile_keepsAsking() throws IOException {
+        respond("echo " + CRASHED_AGENT + " >agent; exit 6", "exit 1", "exit 0");
+
+        assertEquals(0, run("wait"));
+        assertEquals(3, calls().size());
+    }
+
+    @Test
+    void wait_systemctlFails_retries() throws IOException {
+        write("fail-once", "");
+
+        assertEquals(0, run("wait"));
+        assertEquals(List.of("restart"), calls());
+    }
+
+    @Test
+    void wait_jobReplacedDuringRequest_asksAgain() throws IOException {
+        respond("echo 8 etcd.service stop waiting >jobs; exit 0", "exit 3");
+
+        assertEquals(1, run("wait"));
+        assertEquals(List.of("restart", "stop"), calls());
+        assertEquals(List.of(RESTART_GUARD), changes());
+    }
+
+    @Test
+    void wait_poweroffMeanwhile_succeeds() throws IOException {
+        write("poweroff", shutdownJobs("poweroff.target"));
+        respond("mv poweroff jobs; exit 1");
+
+        assertEquals(0, run("wait"));
+    }
+
+    @Test
+    void wait_timeoutAndAgentUnreachable_fails() throws IOException {
+        environment.put("GUARD_TIMEOUT", "0");
+        respond("exit 6");
+
+        assertEquals(1, run("wait"));
+        assertEquals(List.of("restart --last-attempt"), calls());
+    }
+
+    @Test
+    void wait_timeoutDuringReboot_keepsAsking() throws IOException {
+        environment.put("GUARD_TIMEOUT", "0");
+        write("jobs", shutdownJobs("reboot.target"));
+        respond("exit 1", "exit 0");
+
+        assertEquals(0, run("wait"));
+        assertEquals(List.of("reboot", "reboot"), calls());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"exit-code", "signal", "timeout"})
+    void finish_waitDidNotSucceed_cancelsJobAndItsRepetition(String result) throws IOException {
+        write("next-jobs", "8 etcd.service stop waiting");
+        environment.put("SERVICE_RESULT", result);
+
+        run("finish");
+
+        assertEquals(List.of("cancel 7", RESTART_GUARD, "cancel 8"), changes());
+    }
+
+    @Test
+    void finish_waitSucceededOrHostReboots_cancelsNothing() throws IOException {
+        environment.put("SERVICE_RESULT", "success");
+        run("finish");
+        environment.put("SERVICE_RESULT", "timeout");
+        write("jobs", shutdownJobs("reboot.target"));
+        run("finish");
+
+        assertEquals(List.of(), changes());
+    }
+}
