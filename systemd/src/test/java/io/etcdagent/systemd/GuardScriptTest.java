@@ -60,7 +60,7 @@ class GuardScriptTest {
     private void respond(String... commands) throws IOException {
         write("responses", String.join("\n", commands) + "\n");
         StubScript.write(directory.resolve("etcd-agentctl"), """
-                shift 4
+                shift 5
                 echo "$*" >>calls
                 eval "$(sed -n "$(wc -l <calls)p" responses)"
                 exit 3""");

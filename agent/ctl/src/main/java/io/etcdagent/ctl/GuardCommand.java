@@ -10,13 +10,13 @@ import picocli.CommandLine.Option;
 @Command(
         name = "guard",
         description = {
-            "Ask whether systemd may stop etcd (for etcd-agent-guard)",
+            "Acquire the lock for a pending systemd job",
             "Once etcd-agent-guard.service is enabled, 'systemctl stop', 'systemctl restart' and reboots take one"
                     + " member down at a time. The service runs this command while the job is pending, so you do not"
                     + " need to. See THE GUARD in etcd-agent(8).",
             "The exit status is 0 if the job may proceed, 3 if it must be canceled, and 1 if it must wait."
         },
-        footer = {"  systemctl enable --now etcd-agent-guard", "  etcd-agentctl guard --job restart"})
+        footer = {"  systemctl enable --now etcd-agent-guard", "  etcd-agentctl reboot-lock guard --job restart"})
 final class GuardCommand implements Subcommand {
 
     @Option(names = "--job", required = true, paramLabel = "TYPE", description = "stop, restart or reboot")

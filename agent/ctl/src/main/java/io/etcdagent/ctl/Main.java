@@ -119,7 +119,6 @@ public final class Main {
         commands.put("cancel", OperationCommands.CancelCommand::new);
         commands.put("unlock", LockCommands.UnlockCommand::new);
         commands.put("reboot-lock", OperationCommands.RebootLockCommand::commandLine);
-        commands.put("guard", GuardCommand::new);
         commands.put("keys", DataCommands.KeysCommand::new);
         commands.put("get", DataCommands.GetCommand::new);
         commands.put("prefixes", DataCommands.PrefixesCommand::new);

@@ -152,7 +152,7 @@ final class OperationCommands {
 
     @Command(
             name = "reboot-lock",
-            synopsisSubcommandLabel = "acquire|release",
+            synopsisSubcommandLabel = "acquire|release|guard",
             description = {
                 "Block restarts while an external tool reboots this host",
                 "Tools that reboot hosts can acquire this lock first, so that only one etcd host is down at a time."
@@ -166,7 +166,8 @@ final class OperationCommands {
         static CommandLine commandLine() {
             return new CommandLine(new RebootLockCommand())
                     .addSubcommand(new AcquireCommand())
-                    .addSubcommand(new ReleaseCommand());
+                    .addSubcommand(new ReleaseCommand())
+                    .addSubcommand(new GuardCommand());
         }
 
         /**

@@ -258,7 +258,7 @@ final class InspectCommandsTest extends CtlFixture {
     void guard_decision_determinesExitStatus(GuardResponse.Decision decision, int exitCode) throws IOException {
         startAgent(json(new GuardResponse(decision, Notice.of("The reason."))));
 
-        assertEquals(exitCode, assertOutContains("The reason.", ctl("guard", "--job", "restart")));
+        assertEquals(exitCode, assertOutContains("The reason.", ctl("reboot-lock", "guard", "--job", "restart")));
     }
 
     @Test

@@ -141,6 +141,19 @@ final class SharedClusterGoldenIT {
     }
 
     @Test
+    void guard_matchesGoldenFile() throws Exception {
+        cluster.beginTranscript("guard");
+        cluster.comment("No job is pending, so the agent removes the disruption record again.");
+        cluster.run(follower, "reboot-lock guard --job restart --timeout 60s");
+        cluster.awaitIdle();
+        cluster.run(follower, "reboot-lock guard --job reboot --timeout 60s");
+        awaitDisruption();
+        cluster.run(otherFollower, "reboot-lock guard --job stop");
+        cluster.start(follower, "start --settle 0s").awaitExit();
+        cluster.verify();
+    }
+
+    @Test
     void rebootLock_matchesGoldenFile() throws Exception {
         cluster.beginTranscript("reboot-lock");
         cluster.run(follower, "reboot-lock acquire --reason 'new kernel'");

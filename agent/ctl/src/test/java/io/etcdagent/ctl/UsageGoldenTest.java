@@ -38,6 +38,7 @@ final class UsageGoldenTest extends CtlFixture {
             "start --override settled",
             "start --dry-run",
             "reboot-lock",
+            "reboot-lock guard",
             "reboot-lock steal",
             "reboot-lock release --dry-run",
             "defragment --override no-alarm",

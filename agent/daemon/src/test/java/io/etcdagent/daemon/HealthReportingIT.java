@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.checks.Check;
+import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
@@ -52,7 +53,7 @@ final class HealthReportingIT {
         assertEquals(
                 Stream.concat(
                                 Arrays.stream(Check.values()).map(Check::id),
-                                Stream.of(PreflightReport.CHECK_ID, PendingRestart.CHECK_ID))
+                                Stream.of(PreflightReport.CHECK_ID, PendingRestart.CHECK_ID, Guard.CHECK_ID))
                         .toList(),
                 agent.client().freshHealth().checks().stream()
                         .map(CheckView::id)

@@ -430,8 +430,7 @@ final class CrashRecovery {
             completeRecord(record);
         }
         Notice notice = Notice.of(state.node().label() + " is under maintenance until etcd is running and healthy.");
-        Optional<String> invocationId = readInvocationWithoutJob();
-        if (invocationId.isEmpty()) {
+        if (!isRunningWithoutJob()) {
             return new PendingWork.Maintenance(notice.withNext(NextCommands.START), /* guarded= */ true);
         }
         List<GateView> failedGates = lifecycle
@@ -441,22 +440,18 @@ final class CrashRecovery {
         if (!verified && !StartGates.isMismatch(failedGates)) {
             return new PendingWork.Maintenance(notice.withDetail(Gate.summary(failedGates)), /* guarded= */ true);
         }
-        // Another job may have been queued during the verification.
-        return invocationId.equals(readInvocationWithoutJob())
-                ? complete(state, verified)
-                : new PendingWork.Maintenance(notice, /* guarded= */ true);
+        // A job that was queued during the verification is still waiting, because its operation needs this thread.
+        return complete(state, verified);
     }
 
-    /** Returns the invocation ID if etcd is known to be running with no job that could stop it. */
-    private Optional<String> readInvocationWithoutJob() {
+    /** Returns whether etcd is known to be running with no job that could stop it. */
+    private boolean isRunningWithoutJob() {
         try {
             // The job is read first, because a stop job that completes in between then shows in the state.
-            return unit.hasJob()
-                    ? Optional.empty()
-                    : Optional.of(unit.state()).filter(UnitState::isActive).flatMap(UnitState::invocationId);
+            return !unit.hasJob() && unit.state().isActive();
         } catch (UnitException e) {
             log.warn("{}", e.getMessage());
-            return Optional.empty();
+            return false;
         }
     }
 

@@ -43,7 +43,8 @@ public final class Guard {
 
     private static final Logger log = LoggerFactory.getLogger(Guard.class);
 
-    private static final String CHECK_ID = "guard";
+    /** The ID of the health check. */
+    public static final String CHECK_ID = "guard";
 
     /** A smaller cluster can never spare a member. */
     private static final int MIN_VOTERS = 3;

@@ -37,6 +37,11 @@ record ServiceProperties(UnitName unit, Map<String, String> values) {
         return value;
     }
 
+    /** Returns whether a job is queued or running. The property Job is 0, empty or absent if there is none. */
+    boolean hasJob() {
+        return !List.of("", "0").contains(values.getOrDefault("Job", ""));
+    }
+
     /**
      * Returns whether the service's cgroup contains any process. An inactive or failed service can still have
      * processes, after an ineffective SIGKILL or with KillMode=process.

@@ -184,11 +184,8 @@ public final class SystemdHooks implements Hooks {
 
         private HookState state(ServiceProperties properties) throws UnitException {
             return switch (properties.get("ActiveState")) {
-                // A queued job means that the unit is about to start. Job is 0, empty or absent if there is none.
-                case "inactive" ->
-                    List.of("", "0").contains(properties.values().getOrDefault("Job", ""))
-                            ? HookState.IDLE
-                            : HookState.RUNNING;
+                // A queued job means that the unit is about to start.
+                case "inactive" -> properties.hasJob() ? HookState.RUNNING : HookState.IDLE;
                 case "failed" -> HookState.FAILED;
                 case "active" -> properties.get("SubState").equals("exited") ? HookState.SUCCEEDED : HookState.RUNNING;
                 // Activating, deactivating, reloading or unknown: the hook may be running.

@@ -139,9 +139,7 @@ public final class SystemdUnit implements EtcdUnit {
 
     @Override
     public boolean hasJob() throws UnitException {
-        return !ServiceProperties.read(systemctl, unit, List.of("Job"))
-                .get("Job")
-                .isEmpty();
+        return ServiceProperties.read(systemctl, unit, List.of("Job")).hasJob();
     }
 
     /** {@inheritDoc} Looks for the link that {@code systemctl enable} creates. */

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.operation.Guard;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.simulation.SimulatedGuard.State;
 import io.etcdagent.protocol.GuardRequest;
@@ -96,7 +97,7 @@ class GuardSimulationTest {
 
         private CheckState guardCheck(SimulatedHost target) throws Exception {
             return health(target).checks().stream()
-                    .filter(check -> check.id().equals("guard"))
+                    .filter(check -> check.id().equals(Guard.CHECK_ID))
                     .findFirst()
                     .orElseThrow()
                     .state();
@@ -216,7 +217,7 @@ class GuardSimulationTest {
     }
 
     /** The second job is queued around the time at which the agent verifies the first restart. */
-    static void repeatedRestartScenario(Scheduler scheduler) {
+    private static void repeatedRestartScenario(Scheduler scheduler) {
         Cluster cluster = Cluster.withInvariants(scheduler, 3);
         assertEquals(State.PROCEEDED, cluster.submit(cluster.host, Job.RESTART).awaitEnd());
         SimulatedGuard peerJob = cluster.submit(cluster.peer, Job.RESTART);
@@ -231,7 +232,7 @@ class GuardSimulationTest {
 
     @Test
     @Tag("long")
-    void restart_repeatedImmediately_keepsRecordForSecondJob() {
+    void restart_repeatedImmediately_preservesInvariants() {
         Scheduler.runMany(10, GuardSimulationTest::repeatedRestartScenario);
     }
 

@@ -72,8 +72,7 @@ class SafetyRulesTest {
         EMPTY_DIRECTORY,
         LARGE_DATABASE,
         LEARNER,
-        GUARD_KILLS,
-        GUARD_REPEATED_RESTART;
+        GUARD_KILLS;
 
         private Scheduler.Scenario scenario() {
             return switch (this) {
@@ -100,7 +99,6 @@ class SafetyRulesTest {
                 case LARGE_DATABASE -> UnusualMemberSimulationTest::largeDatabaseScenario;
                 case LEARNER -> UnusualMemberSimulationTest::learnerScenario;
                 case GUARD_KILLS -> GuardSimulationTest::randomKillsScenario;
-                case GUARD_REPEATED_RESTART -> GuardSimulationTest::repeatedRestartScenario;
             };
         }
     }
@@ -165,14 +163,7 @@ class SafetyRulesTest {
             new Rule(
                     "the guard's record is kept while a job is pending",
                     Simulation.GUARD_KILLS,
-                    new Mutation("operation/CrashRecovery", "return unit.hasJob()", "return unit.hasJob() && false")),
-            new Rule(
-                    "the guard's record is removed only after a second check for jobs",
-                    Simulation.GUARD_REPEATED_RESTART,
-                    new Mutation(
-                            "operation/CrashRecovery",
-                            "return invocationId.equals(readInvocationWithoutJob())",
-                            "return true")),
+                    new Mutation("operation/CrashRecovery", "!unit.hasJob() &&", "")),
             new Rule(
                     "no checkpoint is written between stop and start",
                     Simulation.AGENTS,

@@ -119,6 +119,14 @@ class SystemdUnitTest {
         assertEquals(disabled, unit().isDisabled());
     }
 
+    @ParameterizedTest
+    @CsvSource({"'', false", "0, false", "17, true"})
+    void hasJob_followsJobProperty(String job, boolean expected) throws Exception {
+        systemd.setProperties(Map.of("Job", job));
+
+        assertEquals(expected, unit().hasJob());
+    }
+
     @Test
     void state_running_isActive() throws Exception {
         assertEquals(
