@@ -154,9 +154,15 @@ restart_is_canceled() { exits_with 1 restart_etcd "$1" && output_contains cancel
 
 # guard_reports HOST TEXT: succeeds if the guard's status and the health report give this reason for a canceled job.
 guard_reports() {
-    exits_with 0 on_host "$1" systemctl status --full etcd-agent-guard && output_contains 'was canceled' && output_contains "$2" || return 1
+    await 30 guard_status_has_reason "$1"
+    output_contains 'was canceled' && output_contains "$2" || return 1
     output=$(ctl "$1" health | grep 'warning *guard')
     output_contains "$2"
+}
+
+guard_status_has_reason() {
+    output=$(on_host "$1" systemctl status --full etcd-agent-guard)
+    [[ $output = *'was canceled'* ]]
 }
 
 # guard_was_fast HOST CASE: checks the duration of the guard's latest stop, which is the delay of etcd's job.

@@ -29,7 +29,7 @@ class GuardScriptTest {
     Path directory;
 
     private final Map<String, String> environment =
-            new HashMap<>(Map.of("GUARD_UNIT", "etcd.service", "GUARD_TIMEOUT", "300"));
+            new HashMap<>(Map.of("GUARD_UNIT", "etcd.service", "GUARD_TIMEOUT", "300", "GUARD_REASON_FILE", "reason"));
 
     @BeforeEach
     void createStubs() throws IOException {
@@ -67,13 +67,16 @@ class GuardScriptTest {
     }
 
     private int run(String command) throws IOException {
+        return execute(command).exitStatus();
+    }
+
+    private Command.Result execute(String command) throws IOException {
         return new Command(
                         List.of("sh", SCRIPT.toString(), command),
                         Duration.ofSeconds(60),
                         Optional.of(environment),
                         Optional.of(directory))
-                .run()
-                .exitStatus();
+                .run();
     }
 
     /** Returns the commands that change systemd's state. */
@@ -200,6 +203,16 @@ class GuardScriptTest {
         run("finish");
 
         assertEquals(List.of("cancel 7", RESTART_GUARD, "cancel 8"), changes());
+    }
+
+    @Test
+    void report_afterRefusal_printsReasonOnce() throws IOException {
+        respond("echo the reason; exit 3");
+        run("wait");
+        run("finish");
+
+        assertEquals("the reason\n", execute("report").stdout());
+        assertEquals("", execute("report").stdout());
     }
 
     @Test
