@@ -20,6 +20,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import java.util.zip.CRC32C;
 import java.util.zip.CheckedInputStream;
@@ -82,6 +83,11 @@ public record WalSummary(
                 new WalRecord.Metadata(Long.parseUnsignedLong(member, 16), Long.parseUnsignedLong(cluster, 16))));
     }
 
+    /** Returns the index of {@link #startSnapshot}, or 0 if there is none. */
+    long startIndex() {
+        return startSnapshot.map(name -> parseNameField(name, 1)).orElse(0L);
+    }
+
     /** Returns the term of the entry at {@link #lastIndexAtStart}. */
     public long lastTermAtStart() {
         return entries.filter(range -> range.lastIndex() == lastIndexAtStart)
@@ -96,11 +102,18 @@ public record WalSummary(
      * @throws IOException if a segment or snapshot is unreadable, because the summary would be misleading
      */
     public static WalSummary of(MemberFiles files, LockTable locks, TimeLimit limit) throws IOException {
+        return of(files, locks, limit, record -> {});
+    }
+
+    /** Also passes each record to {@code visitor}. */
+    static WalSummary of(MemberFiles files, LockTable locks, TimeLimit limit, Consumer<WalRecord> visitor)
+            throws IOException {
         Builder builder = new Builder(files);
         try (WalReader reader = WalReader.open(files.wal(), locks)) {
             Optional<WalRecord> record = reader.next();
             while (record.isPresent()) {
                 builder.add(record.get());
+                visitor.accept(record.get());
                 limit.check();
                 record = reader.next();
             }

@@ -1,0 +1,137 @@
+package io.etcdagent.datadir.wal;
+
+import static io.etcdagent.datadir.testing.Protobuf.bytes;
+import static io.etcdagent.datadir.testing.Protobuf.message;
+import static io.etcdagent.datadir.testing.Protobuf.varint;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.testing.WalWriter;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+import java.util.zip.CRC32C;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+final class V2DataTest {
+
+    private static final V2Data NONE = new V2Data(false, false);
+    private static final V2Data REQUESTS = new V2Data(false, true);
+
+    private final MemberFiles files;
+    private final WalWriter wal;
+
+    V2DataTest(@TempDir Path directory) {
+        files = new MemberFiles(directory.resolve("wal"), directory.resolve("snap"));
+        wal = new WalWriter(files.wal());
+    }
+
+    private V2Data read(long commitIndex) throws IOException {
+        wal.state(1, 0, commitIndex).save(0);
+        return V2Data.read(files, LockTable.system(), () -> {});
+    }
+
+    private static byte[] utf8(String text) {
+        return text.getBytes(StandardCharsets.UTF_8);
+    }
+
+    private static byte[] request(String method, String path) {
+        return message(varint(1, 7), bytes(2, utf8(method)), bytes(3, utf8(path)));
+    }
+
+    /** Returns the JSON of a node with the given keys. */
+    private static String node(List<String> keys) {
+        Map<String, List<String>> children = new TreeMap<>();
+        for (String key : keys) {
+            String[] parts = key.split("/", 2);
+            children.computeIfAbsent(parts[0], name -> new ArrayList<>())
+                    .addAll(List.of(parts).subList(1, parts.length));
+        }
+        String json = children.entrySet().stream()
+                .map(child -> '"' + child.getKey() + "\":" + node(child.getValue()))
+                .collect(Collectors.joining(",", "{", "}"));
+        // The value exceeds the parser's buffer.
+        return "{\"Value\":\"" + "{\\\"x".repeat(3000) + "\",\"Children\":" + (keys.isEmpty() ? "null" : json) + "}";
+    }
+
+    private void snapshot(long index, String keys) throws IOException {
+        String store = "{\"Root\":" + node(List.of(keys.split(" ", -1))) + ",\"CurrentIndex\":1}";
+        byte[] content = message(bytes(1, utf8(store)), bytes(2, message(varint(2, index), varint(3, 1))));
+        CRC32C crc = new CRC32C();
+        crc.update(content);
+        Files.createDirectories(files.snap());
+        Files.write(
+                files.snap().resolve(String.format("%016x-%016x.snap", 1, index)),
+                message(varint(1, crc.getValue()), bytes(2, content)));
+        wal.snapshot(index, 1);
+    }
+
+    @Test
+    void internalRequestsAndV3Writes_areNotV2Data() throws IOException {
+        wal.v2Attributes(1, 1, 0xab, "{}", false)
+                .v2Attributes(2, 1, 0xab, "{}", true)
+                .entry(3, 1, request("PUT", "/0/version"))
+                .entry(4, 1, new byte[0])
+                .confChange(5, 1, 0, 0xcd, "{}")
+                .put(6, 1, "key");
+
+        assertEquals(NONE, read(6));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "PUT, /1/key, false",
+        "PUT, /1/key, true",
+        "QGET, '', false",
+        "SYNC, '', false",
+        "DELETE, /0/version, true"
+    })
+    void clientRequest_isFound(String method, String path, boolean wrapped) throws IOException {
+        wal.entry(1, 1, wrapped ? bytes(2, request(method, path)) : request(method, path));
+
+        assertEquals(REQUESTS, read(1));
+    }
+
+    @Test
+    void clientRequest_countsOnlyAfterLatestSnapshot() throws IOException {
+        wal.entry(1, 1, request("QGET", ""));
+        snapshot(1, "0/version 1");
+        assertEquals(NONE, read(1));
+
+        wal.entry(2, 1, request("QGET", ""));
+        assertEquals(REQUESTS, read(2));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "0/members/ab 1, false",
+        "0/members/ab 1/key, true",
+        "0/version 1/_hidden/key, false",
+        "0/version 1/_hidden 1/key, true",
+        "0/version 1 2/enabled 2/roles 2/users, false",
+        "0/version 1 2/enabled 2/users/root, true"
+    })
+    void snapshot_hasKeysOutsideMembership(String keys, boolean expected) throws IOException {
+        wal.put(1, 1, "key");
+        snapshot(1, keys);
+
+        assertEquals(new V2Data(expected, false), read(1));
+    }
+
+    @Test
+    void corruptWal_throws() {
+        wal.put(1, 1, "key");
+
+        assertThrows(IOException.class, () -> read(5));
+    }
+}
