@@ -49,6 +49,7 @@ install_units() {
     install_file 0755 "$units/etcd-agent-adapt" /usr/lib/etcd-agent/etcd-agent-adapt
     install_file 0755 "$units/etcd-agent-guard" /usr/lib/etcd-agent/etcd-agent-guard
     install_file 0755 "$units/etcd-agent-check-hook" /usr/lib/etcd-agent/etcd-agent-check-hook
+    install_file 0755 "$units/etcd-agent-hook-version" /usr/lib/etcd-agent/etcd-agent-hook-version
     install_file 0644 "$sources/default/etcd-agent" /etc/default/etcd-agent
     install_file 0644 "$sources/hooks.d/README" /etc/etcd-agent/hooks.d/README
     install_file 0644 "$sources/backup.d/README" /etc/etcd-agent/backup.d/README
@@ -64,7 +65,8 @@ install_docs() {
     install_file 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
     install_file 0644 "$root/SECURITY.md" /usr/share/doc/etcd-agent/SECURITY.md
     install_file 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
-    install_file 0644 "$sources/hooks.d/upgrade-etcd" /usr/share/doc/etcd-agent/examples/upgrade-etcd
+    install_file 0644 "$sources/hooks.d/install-etcd-archive" /usr/share/doc/etcd-agent/examples/install-etcd-archive
+    install_file 0644 "$sources/hooks.d/install-etcd-package" /usr/share/doc/etcd-agent/examples/install-etcd-package
     install_file 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
 }
 
