@@ -333,7 +333,7 @@ paths:
             schema: { $ref: "#/components/schemas/OperationRequest" }
             examples:
               restart: { value: { kind: restart, reason: new certificates, settleSeconds: 5 } }
-              restartWithHook: { value: { kind: restart, reason: etcd 3.5.21, hook: upgrade-etcd } }
+              restartWithHook: { value: { kind: restart, reason: security updates, hook: patch-host } }
               reboot: { value: { kind: restart, reason: new kernel, hook: reboot } }
               dryRun: { value: { kind: restart, dryRun: true } }
               overrideSoftGate: { value: { kind: restart, reason: urgent certificate rotation, overrides: [settled] } }
@@ -422,10 +422,11 @@ paths:
     post:
       operationId: startRollout
       x-role: operate
-      summary: Restart or defragment the cluster members one at a time
+      summary: Restart, upgrade or defragment the cluster members one at a time
       description: |
-        Returns immediately. Refused while another rollout is running or paused. A dry run returns the plan in state
-        planned, whether or not the gates pass. Takes no query parameters.
+        Returns once the gates are checked, which can take a minute for an upgrade. Refused while another rollout is
+        running or paused. A dry run returns the plan in state planned, whether or not the gates pass. The plan of an
+        upgrade has one failed gate for each finding, so a name can occur more than once. Takes no query parameters.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -437,7 +438,7 @@ paths:
               restartAll: { value: { } }
               restartSome: { value: { reason: new certificates, members: [etcd-1, 9bf1b35fc7761a23], settleSeconds: 5 } }
               rebootAtNight: { value: { hook: reboot-if-required, window: "Sat 02:00-05:00", reason: security updates } }
-              upgrade: { value: { kind: restart, hook: upgrade-etcd, ifVersionOlderThan: 3.5.21, reason: etcd 3.5.21 } }
+              upgrade: { value: { kind: upgrade, targetVersion: 3.6.17, hook: install-etcd-archive } }
               defragmentAll: { value: { kind: defragment, failureBudget: 1 } }
               dryRun: { value: { dryRun: true } }
       responses:
@@ -605,7 +606,7 @@ paths:
         - $ref: "#/components/parameters/Consistency"
         - name: keysOnly
           in: query
-          description: Do not read values. Value sizes are omitted as well.
+          description: Do not read values. Value sizes are omitted as well, and so are leases with etcd 3.7.
           example: true
           schema: { type: boolean, default: false }
         - name: valueBytes
@@ -1005,7 +1006,7 @@ components:
     RolloutKind:
       description: The operation to run on each member. See OperationKind.
       type: string
-      enum: [restart, defragment]
+      enum: [restart, defragment, upgrade]
 
     RolloutMemberState:
       description: |
@@ -1229,7 +1230,7 @@ components:
          data-source, intact-data, wal-applied, latest-data, confirmed, host-lost, remaining-quorum, peer-url,
          peer-listener, nospace-active, no-other-alarm,
          all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, cluster-key,
-         no-other-rollout]
+         no-other-rollout, upgrade-path, every-host-checked, settings-supported, no-v2-data, stored-members]
 
     RetryOption:
       description: An etcd-agentctl option that lets the same command pass a gate.
@@ -1422,6 +1423,7 @@ components:
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
+        targetVersion: { type: string, pattern: "^[1-9]([.][0-9]+){2}$", description: The etcd release that the hook is to install. It is passed as the hook's argument. }
 
     BackupRequest:
       type: object
@@ -1614,7 +1616,7 @@ components:
           type: string
           pattern: "^[a-z0-9][a-z0-9._-]*$"
           description: |
-            The name of a hook to run on each node while its etcd is down. Valid only for restarts. The hooks reboot and
+            The name of a hook to run on each node while its etcd is down. Not valid for defragment. The hooks reboot and
             reboot-if-required reboot the host.
         ifRequired: { type: boolean, default: false, description: "Skip members whose binary, settings and CA files are unchanged since they started. Valid only for restarts without a hook." }
         settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously on each member. Defaults to 2. }
@@ -1622,10 +1624,12 @@ components:
           type: array
           description: The member names or hexadecimal IDs. Defaults to all voters.
           items: { type: string }
-        ifVersionOlderThan:
+        targetVersion:
           type: string
-          pattern: "^v?[0-9]+([.][0-9]+){0,2}$"
-          description: Skip members that run this etcd version or a later one, such as 3.5.0.
+          pattern: "^[1-9]([.][0-9]+){2}$"
+          description: |
+            Required for an upgrade. The etcd release to run, such as 3.6.17, which is passed as the hook's argument.
+            An upgrade always includes all voters and has no failure budget.
         failureBudget: { type: integer, format: int32, minimum: 0, maximum: 100, default: 0, description: The number of members that may fail without pausing the rollout. }
         dryRun: { type: boolean, default: false, description: Only plan the rollout and check the gates. }
         window:
@@ -1679,12 +1683,12 @@ components:
         ifRequired: { type: boolean, description: Whether members without a pending restart are skipped. }
         settleMillis: { type: integer, format: int64, description: How long the start gates must pass continuously on each member. }
         failureBudget: { type: integer, format: int32, description: The number of members that may fail without pausing the rollout. }
-        ifVersionOlderThan: { type: string, description: Members that run this etcd version or a later one are skipped. }
+        upgrade: { $ref: "#/components/schemas/UpgradeView", description: Set for an upgrade. }
         window: { type: string, description: The maintenance window. }
         pause: { $ref: "#/components/schemas/RolloutPause", description: Set while the rollout is paused. }
         notes:
           type: array
-          description: Notes on the maintenance window and on membership changes since the start.
+          description: Notes on the upgrade, the maintenance window and on membership changes since the start.
           items: { type: string }
         gates:
           type: array
@@ -1695,6 +1699,23 @@ components:
           description: The members in their currently planned order.
           items: { $ref: "#/components/schemas/RolloutMemberView" }
         revision: { type: integer, format: int64, description: "The etcd revision of the latest change, which orders the states. 0 for a dry run." }
+
+    UpgradeView:
+      description: The details of an upgrade.
+      type: object
+      required: [targetVersion, previousVersion]
+      properties:
+        targetVersion: { type: string }
+        previousVersion: { type: string, description: The oldest version that a member ran when the upgrade started. }
+        backup: { $ref: "#/components/schemas/UpgradeBackup", description: Absent until the backup has started. Resuming creates a new one. }
+
+    UpgradeBackup:
+      description: The backup that an upgrade creates before it stops a member.
+      type: object
+      required: [memberName]
+      properties:
+        memberName: { type: string, description: The member on whose host the file is. }
+        file: { type: string, description: The path of the verified backup. Absent while it is being created. }
 
     DbSizeChange:
       description: The size of a member's database file in bytes before and after defragmentation.
@@ -1761,7 +1782,7 @@ components:
         createRevision: { type: integer, format: int64 }
         modRevision: { type: integer, format: int64 }
         version: { type: integer, format: int64, description: The number of writes since the key was created. }
-        lease: { type: string, description: Absent if the key has no lease. }
+        lease: { type: string, description: "Absent if the key has no lease. With etcd 3.7, also absent whenever size is." }
         size: { type: integer, format: int64, description: The value size in bytes. Absent if it was not requested or the value exceeds the agent's limit. }
         value: { type: string, contentEncoding: base64, description: "The value, truncated to the requested length." }
 

@@ -78,7 +78,14 @@ public enum GateId implements WireEnum {
     EVERY_AGENT_PRESENT,
     HOOK_RUNNABLE,
     CLUSTER_KEY,
-    NO_OTHER_ROLLOUT;
+    NO_OTHER_ROLLOUT,
+
+    // Before an upgrade
+    UPGRADE_PATH,
+    EVERY_HOST_CHECKED,
+    SETTINGS_SUPPORTED,
+    NO_V2_DATA,
+    STORED_MEMBERS;
 
     /** Returns the gate with the given wire name, or empty if this version has no such gate. */
     public static Optional<GateId> find(String wireName) {

@@ -61,7 +61,8 @@ public record InspectLine(
      *
      * @param name the base64-encoded key
      * @param version the number of writes since the key was created
-     * @param lease the ID of the attached lease, if any
+     * @param lease the ID of the attached lease, if any. If {@code size} is null, a key without this field may still
+     *     have a lease, because etcd 3.7 omits leases along with the values
      * @param size the value size in bytes, or null if it was not requested or the value exceeds the agent's limit
      * @param value the base64-encoded value, truncated to the requested length
      */

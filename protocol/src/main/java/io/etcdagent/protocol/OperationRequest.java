@@ -22,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * @param backup the name or path of the backup to rebuild from. Defaults to the member's data
  * @param member the name or hexadecimal ID of the member to remove, or of the member that a join replaces
  * @param endpoint the client URL of a voter of the cluster to join
+ * @param targetVersion the etcd release that the hook is to install, which it receives as its argument
  */
 @Json
 public record OperationRequest(
@@ -37,7 +38,8 @@ public record OperationRequest(
         @Nullable String cluster,
         @Nullable String backup,
         @Nullable String member,
-        @Nullable String endpoint) {
+        @Nullable String endpoint,
+        @Nullable String targetVersion) {
 
     /** The hook that reboots the host. */
     public static final String REBOOT = "reboot";
@@ -107,6 +109,10 @@ public record OperationRequest(
         return copy(builder -> builder.endpoint = value);
     }
 
+    public OperationRequest withTargetVersion(@Nullable String value) {
+        return copy(builder -> builder.targetVersion = value);
+    }
+
     private OperationRequest copy(Consumer<Builder> change) {
         Builder builder = Builder.from(this);
         change.accept(builder);
@@ -128,6 +134,7 @@ public record OperationRequest(
         private @Nullable String backup;
         private @Nullable String member;
         private @Nullable String endpoint;
+        private @Nullable String targetVersion;
 
         Builder(OperationKind kind) {
             this.kind = kind;
@@ -147,6 +154,7 @@ public record OperationRequest(
             builder.backup = request.backup;
             builder.member = request.member;
             builder.endpoint = request.endpoint;
+            builder.targetVersion = request.targetVersion;
             return builder;
         }
 
@@ -164,7 +172,8 @@ public record OperationRequest(
                     cluster,
                     backup,
                     member,
-                    endpoint);
+                    endpoint,
+                    targetVersion);
         }
     }
 }

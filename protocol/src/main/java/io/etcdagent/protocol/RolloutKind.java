@@ -6,10 +6,31 @@ public enum RolloutKind implements WireEnum {
     RESTART,
 
     /** See {@link OperationKind#DEFRAGMENT}. */
-    DEFRAGMENT;
+    DEFRAGMENT,
+    /** A restart whose hook installs another version of etcd, with checks before and after. */
+    UPGRADE;
 
     /** Returns the capitalized name for use in messages. */
     public String displayName() {
-        return this == RESTART ? "Rolling restart" : "Rolling defragmentation";
+        return switch (this) {
+            case RESTART -> "Rolling restart";
+            case DEFRAGMENT -> "Rolling defragmentation";
+            case UPGRADE -> "Upgrade";
+        };
+    }
+
+    /** Returns the word for a member that is in progress, such as "restarting". */
+    public String presentParticiple() {
+        return this == UPGRADE ? "upgrading" : wireName() + "ing";
+    }
+
+    /** Returns the word for a member that has succeeded, such as "restarted". */
+    public String pastParticiple() {
+        return this == UPGRADE ? "upgraded" : wireName() + "ed";
+    }
+
+    /** Returns the operation that runs on each member. */
+    public OperationKind operation() {
+        return this == DEFRAGMENT ? OperationKind.DEFRAGMENT : OperationKind.RESTART;
     }
 }

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param kind the operation to run on each member. Defaults to a restart
  * @param members the member names or hexadecimal IDs. Defaults to all voters
- * @param ifVersionOlderThan if set, members that run this etcd version or a later one are skipped
+ * @param targetVersion the etcd release that an upgrade installs, such as {@code 3.6.17}
  * @param failureBudget the number of members that may fail without pausing the rollout
  * @param dryRun whether to only plan the rollout and check the gates
  * @param window the maintenance window, such as {@code Sat 02:00-05:00}, outside which no member is stopped
@@ -23,7 +23,7 @@ public record RolloutRequest(
         boolean ifRequired,
         @Nullable Double settleSeconds,
         @Nullable List<String> members,
-        @Nullable String ifVersionOlderThan,
+        @Nullable String targetVersion,
         int failureBudget,
         boolean dryRun,
         @Nullable String window) {
@@ -58,8 +58,8 @@ public record RolloutRequest(
         return copy(builder -> builder.members = value);
     }
 
-    public RolloutRequest withIfVersionOlderThan(@Nullable String value) {
-        return copy(builder -> builder.ifVersionOlderThan = value);
+    public RolloutRequest withTargetVersion(@Nullable String value) {
+        return copy(builder -> builder.targetVersion = value);
     }
 
     public RolloutRequest withFailureBudget(int value) {
@@ -88,7 +88,7 @@ public record RolloutRequest(
         private boolean ifRequired;
         private @Nullable Double settleSeconds;
         private @Nullable List<String> members;
-        private @Nullable String ifVersionOlderThan;
+        private @Nullable String targetVersion;
         private int failureBudget;
         private boolean dryRun;
         private @Nullable String window;
@@ -104,7 +104,7 @@ public record RolloutRequest(
             builder.ifRequired = request.ifRequired;
             builder.settleSeconds = request.settleSeconds;
             builder.members = request.members;
-            builder.ifVersionOlderThan = request.ifVersionOlderThan;
+            builder.targetVersion = request.targetVersion;
             builder.failureBudget = request.failureBudget;
             builder.dryRun = request.dryRun;
             builder.window = request.window;
@@ -119,7 +119,7 @@ public record RolloutRequest(
                     ifRequired,
                     settleSeconds,
                     members,
-                    ifVersionOlderThan,
+                    targetVersion,
                     failureBudget,
                     dryRun,
                     window);

@@ -2,6 +2,7 @@ package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
+import java.util.Comparator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -9,8 +10,9 @@ import org.jspecify.annotations.Nullable;
  * The state of a rollout. {@code GET /v1/rollouts/current/events} sends one after each change. See {@link
  * RolloutRequest} for the options.
  *
+ * @param upgrade the details of an upgrade, or null for any other kind
  * @param pause the details of the pause, or null unless the rollout is paused
- * @param notes notes on the maintenance window and on membership changes since the start
+ * @param notes notes on the upgrade, the maintenance window and membership changes since the start
  * @param gates for a dry run, the current result of every gate
  * @param members the members in their currently planned order
  * @param revision the etcd revision of the latest change, which is monotonic across agents. 0 for a dry run
@@ -30,7 +32,7 @@ public record RolloutView(
         boolean ifRequired,
         long settleMillis,
         int failureBudget,
-        @Nullable String ifVersionOlderThan,
+        @Nullable UpgradeView upgrade,
         @Nullable String window,
         @Nullable RolloutPause pause,
         List<String> notes,
@@ -51,6 +53,51 @@ public record RolloutView(
     public List<RolloutMemberView> membersInState(RolloutMemberState memberState) {
         return members.stream().filter(member -> member.state() == memberState).toList();
     }
+
+    /**
+     * Returns whether upgrading this member raises the cluster version, after which no member can return to the previous
+     * minor version. This applies to the last member that has yet to be upgraded.
+     */
+    public boolean isPointOfNoReturn(RolloutMemberView member) {
+        List<RolloutMemberView> remaining = members.stream()
+                .filter(candidate -> !candidate.state().isDone())
+                .sorted(Comparator.comparing(candidate -> candidate.state() == RolloutMemberState.PENDING))
+                .toList();
+        return upgrade != null
+                && upgrade.changesMinorVersion()
+                && !remaining.isEmpty()
+                && remaining.get(remaining.size() - 1).equals(member);
+    }
+
+    /**
+     * The details of an upgrade. Versions have the form {@code 3.6.17}.
+     *
+     * @param previousVersion the oldest version that a member ran when the upgrade started
+     * @param backup the backup that precedes the next stop, or null if it has not been started
+     */
+    @Json
+    public record UpgradeView(
+            String targetVersion,
+            String previousVersion,
+            @Nullable UpgradeBackup backup) {
+
+        public boolean changesMinorVersion() {
+            return !previousVersion.startsWith(targetVersion.substring(0, targetVersion.lastIndexOf('.') + 1));
+        }
+
+        public UpgradeView withBackup(@Nullable UpgradeBackup newBackup) {
+            return new UpgradeView(targetVersion, previousVersion, newBackup);
+        }
+    }
+
+    /**
+     * The backup that an upgrade creates before it stops a member.
+     *
+     * @param memberName the member on whose host the file is
+     * @param file the path of the verified backup, or null while it is being created
+     */
+    @Json
+    public record UpgradeBackup(String memberName, @Nullable String file) {}
 
     /**
      * The progress of one member in a rollout.
@@ -94,8 +141,13 @@ public record RolloutView(
         /** The operation failed or was refused. */
         FAILED,
 
-        /** Skipped for the reason given in the message, such as a recent etcd version or removal from the cluster. */
-        SKIPPED
+        /** Skipped for the reason given in the message, such as removal from the cluster. */
+        SKIPPED;
+
+        /** Returns whether the rollout has nothing left to do for the member. */
+        public boolean isDone() {
+            return this == SUCCEEDED || this == SKIPPED;
+        }
     }
 
     /**
@@ -121,7 +173,7 @@ public record RolloutView(
                 .ifRequired(ifRequired)
                 .settleMillis(settleMillis)
                 .failureBudget(failureBudget)
-                .ifVersionOlderThan(ifVersionOlderThan)
+                .upgrade(upgrade)
                 .window(window)
                 .pause(pause)
                 .notes(notes)
@@ -149,7 +201,7 @@ public record RolloutView(
         private boolean ifRequired;
         private long settleMillis;
         private int failureBudget;
-        private @Nullable String ifVersionOlderThan;
+        private @Nullable UpgradeView upgrade;
         private @Nullable String window;
         private @Nullable RolloutPause pause;
         private List<String> notes = List.of();
@@ -206,8 +258,8 @@ public record RolloutView(
             return this;
         }
 
-        public Builder ifVersionOlderThan(@Nullable String ifVersionOlderThan) {
-            this.ifVersionOlderThan = ifVersionOlderThan;
+        public Builder upgrade(@Nullable UpgradeView upgrade) {
+            this.upgrade = upgrade;
             return this;
         }
 
@@ -255,7 +307,7 @@ public record RolloutView(
                     ifRequired,
                     settleMillis,
                     failureBudget,
-                    ifVersionOlderThan,
+                    upgrade,
                     window,
                     pause,
                     notes,

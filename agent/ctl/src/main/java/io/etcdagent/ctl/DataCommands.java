@@ -32,7 +32,9 @@ final class DataCommands {
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
 
-        @Option(names = "--keys-only", description = "Do not read values (their sizes are not shown)")
+        @Option(
+                names = "--keys-only",
+                description = "Do not read values. Their sizes are not shown, nor are leases with etcd 3.7")
         private boolean keysOnly;
 
         @Mixin

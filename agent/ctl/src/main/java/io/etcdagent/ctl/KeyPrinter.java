@@ -23,6 +23,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.List;
+import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -64,7 +65,7 @@ final class KeyPrinter {
                         Long.toString(key.modRevision()),
                         Long.toString(key.createRevision()),
                         Long.toString(key.version()),
-                        key.lease() == null ? "-" : key.lease(),
+                        Objects.requireNonNullElse(key.lease(), key.size() == null ? "?" : "-"),
                         formatValueSize(key)));
             }
         });

@@ -107,6 +107,7 @@ public final class Main {
         commands.put("stop", OperationCommands.StopCommand::new);
         commands.put("start", OperationCommands.StartCommand::new);
         commands.put("rolling-restart", RolloutCommands.RollingRestartCommand::new);
+        commands.put("upgrade", RolloutCommands.UpgradeCommand::new);
         commands.put("rollout", RolloutCommands.RolloutCommand::commandLine);
         commands.put("defragment", OperationCommands.DefragmentCommand::new);
         commands.put("recover", OperationCommands.RecoverCommand::new);
@@ -194,7 +195,7 @@ public final class Main {
     }
 
     private static String formatCommandGroups(Help help) {
-        StringBuilder lines = new StringBuilder("\n");
+        StringBuilder lines = new StringBuilder();
         help.subcommands().forEach((name, command) -> {
             String heading = GROUPS.get(name);
             if (heading != null) {

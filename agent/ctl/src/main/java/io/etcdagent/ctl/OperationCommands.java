@@ -86,7 +86,7 @@ final class OperationCommands {
                 "  etcd-agentctl restart --dry-run",
                 "  etcd-agentctl restart --reason 'new certificates'",
                 "  etcd-agentctl restart --if-required",
-                "  etcd-agentctl restart --hook upgrade-etcd --reason 'etcd 3.5.21'",
+                "  etcd-agentctl restart --hook patch-host --reason 'security updates'",
                 "  etcd-agentctl restart --reboot --reason 'new kernel'"
             })
     static final class RestartCommand extends StoppingCommand {

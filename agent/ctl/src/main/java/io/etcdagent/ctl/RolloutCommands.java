@@ -25,8 +25,9 @@ import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
-/** The commands for rollouts, in which the agents restart or defragment the members one at a time. */
+/** The commands for rollouts, in which the agents restart, upgrade or defragment the members one at a time. */
 final class RolloutCommands {
 
     private RolloutCommands() {}
@@ -43,7 +44,7 @@ final class RolloutCommands {
                 "  etcd-agentctl rolling-restart --dry-run",
                 "  etcd-agentctl rolling-restart --reason 'new certificates'",
                 "  etcd-agentctl rolling-restart --if-required --yes",
-                "  etcd-agentctl rolling-restart --hook upgrade-etcd --reason 'etcd 3.5.21'",
+                "  etcd-agentctl rolling-restart --hook patch-host --reason 'security updates'",
                 "  etcd-agentctl rolling-restart --reboot --if-required --reason 'new kernel'"
             })
     static final class RollingRestartCommand implements Subcommand {
@@ -58,17 +59,83 @@ final class RolloutCommands {
         private @Nullable String members;
 
         @Option(
-                names = "--if-version-older-than",
-                paramLabel = "VERSION",
-                description = "Restart only members whose etcd is older than this")
-        private @Nullable String ifVersionOlderThan;
-
-        @Option(
                 names = "--failure-budget",
                 paramLabel = "N",
                 defaultValue = "0",
                 description = "Number of failed members to tolerate before pausing (default: 0)")
         private int failureBudget;
+
+        @Mixin
+        private final StartOptions options = new StartOptions();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return options.start(
+                    ctl,
+                    RolloutRequest.of(RolloutKind.RESTART)
+                            .withHook(hook.name())
+                            .withIfRequired(hook.isRestartIfRequired())
+                            .withMembers(parseMembers())
+                            .withFailureBudget(failureBudget));
+        }
+
+        /** Returns the selected members, or null for all members. */
+        private @Nullable List<String> parseMembers() throws CommandException {
+            if (members == null) {
+                return null;
+            }
+            // Not split by picocli: that would turn a single comma into an empty list, which means all members.
+            List<String> names =
+                    Stream.of(members.split(",", -1)).map(String::strip).toList();
+            if (names.contains("")) {
+                throw usage("--members contains an empty name. Example: --members etcd-1,etcd-2");
+            }
+            return names;
+        }
+    }
+
+    @Command(
+            name = "upgrade",
+            description = {
+                "Upgrade etcd on all members, one at a time",
+                "Every agent first checks its host's settings and data, and a backup is created. Members that already run"
+                        + " VERSION are skipped. A failure pauses the upgrade. Until the last member is upgraded, the same"
+                        + " command with the previous version reverts it. Requires /etc/etcd-agent/cluster.key on every host."
+            },
+            footer = {
+                "  etcd-agentctl upgrade 3.6.17 --hook install-etcd-archive --dry-run",
+                "  etcd-agentctl upgrade 3.5.16 --hook install-etcd-package"
+            })
+    static final class UpgradeCommand implements Subcommand {
+
+        @Parameters(paramLabel = "VERSION", description = "The etcd release to run, such as 3.6.17")
+        private String version = "";
+
+        @Option(
+                names = "--hook",
+                paramLabel = "NAME",
+                required = true,
+                description =
+                        "The hook that installs etcd. It runs as root while etcd is stopped, with VERSION as its argument")
+        private String hook = "";
+
+        @Mixin
+        private final StartOptions options = new StartOptions();
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return options.start(
+                    ctl,
+                    RolloutRequest.of(RolloutKind.UPGRADE)
+                            .withHook(hook)
+                            .withTargetVersion(version.replaceFirst("^v", "")));
+        }
+    }
+
+    /** The options that a rolling restart and an upgrade have in common. */
+    static final class StartOptions {
 
         @Option(
                 names = "--window",
@@ -90,37 +157,16 @@ final class RolloutCommands {
         @Mixin
         private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl)
+        ExitCode start(EtcdAgentCtl ctl, RolloutRequest request)
                 throws AgentException, CommandException, IOException, InterruptedException {
             if (confirmation.isDryRun() && detach) {
                 throw usage("--detach and --dry-run cannot be used together.");
             }
-            RolloutRequest request = RolloutRequest.of(RolloutKind.RESTART)
-                    .withReason(reason.text())
-                    .withHook(hook.name())
-                    .withIfRequired(hook.isRestartIfRequired())
+            RolloutRequest complete = request.withReason(reason.text())
                     .withSettleSeconds(settle.seconds())
-                    .withMembers(parseMembers())
-                    .withIfVersionOlderThan(ifVersionOlderThan)
-                    .withFailureBudget(failureBudget)
                     .withDryRun(confirmation.isDryRun())
                     .withWindow(window);
-            return start(ctl, request, confirmation.isConfirmed(), detach);
-        }
-
-        /** Returns the selected members, or null for all members. */
-        private @Nullable List<String> parseMembers() throws CommandException {
-            if (members == null) {
-                return null;
-            }
-            // Not split by picocli: that would turn a single comma into an empty list, which means all members.
-            List<String> names =
-                    Stream.of(members.split(",", -1)).map(String::strip).toList();
-            if (names.contains("")) {
-                throw usage("--members contains an empty name. Example: --members etcd-1,etcd-2");
-            }
-            return names;
+            return RolloutCommands.start(ctl, complete, confirmation.isConfirmed(), detach);
         }
     }
 
@@ -128,8 +174,8 @@ final class RolloutCommands {
             name = "rollout",
             synopsisSubcommandLabel = "[status|watch|pause|resume|abort|history]",
             description = {
-                "Watch or control a cluster-wide restart or defragmentation",
-                "A rollout is a rolling restart or a defragmentation of all members. These commands work on any node."
+                "Watch or control an operation on all members",
+                "A rollout is a rolling restart, an upgrade or a defragmentation of all members. These commands work on any node."
             },
             footer = {"  etcd-agentctl rollout", "  etcd-agentctl rollout pause --reason 'disk alert on etcd-2'"})
     static class RolloutCommand implements Subcommand {

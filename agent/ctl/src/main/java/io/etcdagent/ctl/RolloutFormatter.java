@@ -19,7 +19,10 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.RolloutView.UpgradeBackup;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
 import io.etcdagent.protocol.RolloutsView;
+import io.etcdagent.protocol.ShellWords;
 import java.math.BigDecimal;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -40,9 +43,11 @@ final class RolloutFormatter {
         if (rollout.state() != RolloutState.PLANNED) {
             lines.add("  " + formatRequest(rollout));
         }
+        lines.addAll(formatUpgrade(rollout));
         lines.addAll(formatMembers(rollout, now));
         if (!rollout.gates().isEmpty()) {
-            lines.add("Gates on this node (each member checks them again before it is stopped):");
+            lines.add("Gates" + (rollout.upgrade() == null ? " on this node" : "")
+                    + " (each member checks them again before it is stopped):");
             lines.addAll(NoticeLayout.formatAllGates(rollout.gates()));
         }
         lines.addAll(formatFooter(rollout));
@@ -80,6 +85,7 @@ final class RolloutFormatter {
      */
     static List<String> formatFrame(RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(formatTitle(rollout)) : formatSummary(rollout));
+        lines.addAll(formatUpgrade(rollout));
         lines.addAll(formatMembers(rollout, now));
         return lines;
     }
@@ -98,6 +104,8 @@ final class RolloutFormatter {
         } else if (!rollout.isIdle() && !previous.message().equals(rollout.message())) {
             lines.addAll(formatSummary(rollout));
         }
+        List<String> shown = previous == null ? List.of() : formatUpgrade(previous);
+        formatUpgrade(rollout).stream().filter(line -> !shown.contains(line)).forEach(lines::add);
         for (RolloutMemberView member : rollout.members()) {
             MemberProgress previousProgress = Stream.ofNullable(previous)
                     .flatMap(candidate -> candidate.members().stream())
@@ -134,8 +142,8 @@ final class RolloutFormatter {
         RolloutKind kind = rollout.kind();
         boolean running = member.state() == RolloutMemberState.RUNNING;
         String action = switch (member.state()) {
-            case RUNNING -> kind.wireName() + "ing";
-            case SUCCEEDED -> kind.wireName() + "ed";
+            case RUNNING -> kind.presentParticiple();
+            case SUCCEEDED -> kind.pastParticiple();
             case PENDING, FAILED, SKIPPED -> member.state().wireName();
         };
         String elapsed = running ? "" : formatElapsed(member, now);
@@ -146,7 +154,40 @@ final class RolloutFormatter {
         boolean showDetail = running ? !MemberProgress.of(member).blockers().isEmpty() : !aboutToPause;
         return "  " + formatSymbol(member.state()) + ' ' + formatMemberName(member) + ' ' + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
+                + (running ? formatPointOfNoReturn(rollout, member) : "")
                 + (showDetail ? prefixed(": ", formatDetail(rollout, member)) : "");
+    }
+
+    private static String formatPointOfNoReturn(RolloutView rollout, RolloutMemberView member) {
+        return rollout.isPointOfNoReturn(member) ? " [point of no return]" : "";
+    }
+
+    /** Formats the version, the notes and the backup of an upgrade. Returns no lines for any other rollout. */
+    private static List<String> formatUpgrade(RolloutView rollout) {
+        UpgradeView upgrade = rollout.upgrade();
+        if (upgrade == null) {
+            return List.of();
+        }
+        List<String> lines = new ArrayList<>();
+        lines.add("Target version: " + upgrade.targetVersion());
+        // The notes of an upgrade are precautions, so they precede its progress.
+        if (rollout.state() != RolloutState.SUCCEEDED) {
+            lines.addAll(formatNotes(rollout));
+        }
+        UpgradeBackup backup = upgrade.backup();
+        if (backup != null) {
+            lines.add("Backup on " + NextStep.sanitizeName(backup.memberName()) + ": "
+                    + Objects.requireNonNullElse(
+                            backup.file(), rollout.state() == RolloutState.RUNNING ? "in progress" : "not finished"));
+        } else if (rollout.state() == RolloutState.PLANNED
+                && !rollout.membersInState(RolloutMemberState.PENDING).isEmpty()) {
+            lines.add("The first member creates a backup before it is stopped.");
+        }
+        return NoticeLayout.indent(lines);
+    }
+
+    private static List<String> formatNotes(RolloutView rollout) {
+        return rollout.notes().stream().map(note -> "Note: " + note).toList();
     }
 
     /** Formats the result of a watched rollout. */
@@ -194,7 +235,7 @@ final class RolloutFormatter {
         int total = rollout.members().size()
                 - rollout.membersInState(RolloutMemberState.SKIPPED).size();
         return rollout.membersInState(RolloutMemberState.SUCCEEDED).size() + " of " + total
-                + (total == 1 ? " member " : " members ") + rollout.kind().wireName() + "ed";
+                + (total == 1 ? " member " : " members ") + rollout.kind().pastParticiple();
     }
 
     private static String formatTitle(RolloutView rollout) {
@@ -211,7 +252,6 @@ final class RolloutFormatter {
     private static String formatRequest(RolloutView rollout) {
         String options = prefixed(" --hook ", rollout.hook())
                 + (rollout.ifRequired() ? " --if-required" : "")
-                + prefixed(" --if-version-older-than ", rollout.ifVersionOlderThan())
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
         return "Requested at " + rollout.createdAt() + " by " + rollout.requestedBy() + prefixed(" with", options)
                 + prefixed(", reason: ", rollout.reason());
@@ -230,7 +270,7 @@ final class RolloutFormatter {
                     member.id(),
                     color(member.state()).apply(status),
                     formatElapsed(member, now),
-                    formatDetail(rollout, member));
+                    (formatDetail(rollout, member) + formatPointOfNoReturn(rollout, member)).strip());
         }
         return NoticeLayout.indent(table.lines());
     }
@@ -273,7 +313,9 @@ final class RolloutFormatter {
         if (notice != null) {
             steps.addAll(notice.next());
         }
-        rollout.notes().forEach(note -> lines.add("Note: " + note));
+        if (rollout.upgrade() == null) {
+            lines.addAll(formatNotes(rollout));
+        }
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
             List<String> gates = NoticeLayout.formatFailedGates(member.gates());
             if (!gates.isEmpty() && !hasFailureDetails(rollout)) {
@@ -313,6 +355,14 @@ final class RolloutFormatter {
                                 "etcd-agentctl rollout resume"),
                         new NextStep("To abort", "etcd-agentctl rollout abort"));
             case FAILED, ABORTED -> {
+                UpgradeView upgrade = rollout.upgrade();
+                if (upgrade != null) {
+                    FollowUpCommand command = new FollowUpCommand(
+                                    "etcd-agentctl upgrade " + ShellWords.quote(upgrade.targetVersion()))
+                            .addOption("--hook", rollout.hook())
+                            .addFlag("--dry-run");
+                    yield List.of(new NextStep("To plan the upgrade of the remaining members", command.toString()));
+                }
                 // Use IDs, because a name may contain any character, including a comma.
                 String remaining = Stream.concat(
                                 failed.stream(), rollout.membersInState(RolloutMemberState.PENDING).stream())
@@ -353,9 +403,7 @@ final class RolloutFormatter {
         if (rollout.failureBudget() != 0) {
             command.addOption("--failure-budget", String.valueOf(rollout.failureBudget()));
         }
-        return command.addOption("--if-version-older-than", rollout.ifVersionOlderThan())
-                .addOption("--window", rollout.window())
-                .addOption("--reason", rollout.reason());
+        return command.addOption("--window", rollout.window()).addOption("--reason", rollout.reason());
     }
 
     private static String formatMemberName(RolloutMemberView member) {

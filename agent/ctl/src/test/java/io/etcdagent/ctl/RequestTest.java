@@ -94,14 +94,18 @@ final class RequestTest extends CtlFixture {
                         "rolling-restart -y --detach --window 'Sat 02:00-05:00' --reason test",
                         rollingRestart.withWindow("Sat 02:00-05:00").withReason("test")),
                 arguments(
-                        "rolling-restart -y --members 'etcd-1, 2f' --if-version-older-than 3.5.21 --failure-budget 2"
-                                + " --hook upgrade --settle 10s",
+                        "rolling-restart -y --members 'etcd-1, 2f' --failure-budget 2" + " --hook upgrade --settle 10s",
                         rollingRestart
                                 .withMembers(List.of("etcd-1", "2f"))
-                                .withIfVersionOlderThan("3.5.21")
                                 .withFailureBudget(2)
                                 .withHook("upgrade")
                                 .withSettleSeconds(10.0)),
+                arguments(
+                        "upgrade v3.6.17 --hook install --dry-run",
+                        RolloutRequest.of(RolloutKind.UPGRADE)
+                                .withTargetVersion("3.6.17")
+                                .withHook("install")
+                                .withDryRun(true)),
                 arguments(
                         "defragment --cluster --dry-run --reason test",
                         RolloutRequest.of(RolloutKind.DEFRAGMENT)

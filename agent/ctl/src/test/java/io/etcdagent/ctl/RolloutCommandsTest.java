@@ -27,6 +27,8 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.RolloutView.UpgradeBackup;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
 import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.json.Messages;
@@ -146,14 +148,13 @@ final class RolloutCommandsTest extends CtlFixture {
                 .toBuilder()
                 .hook("upgrade")
                 .failureBudget(1)
-                .ifVersionOlderThan("3.5.21")
                 .notes(List.of("etcd-5 joined."))
                 .build()));
 
         assertEquals("""
                 State: aborted.
                   1 of 3 members restarted, 1 failed, 1 skipped, 1 not attempted.
-                  Requested at 2026-11-23T03:00:00Z by uid 0 with --hook upgrade --if-version-older-than 3.5.21 --failure-budget 1
+                  Requested at 2026-11-23T03:00:00Z by uid 0 with --hook upgrade --failure-budget 1
                   +  etcd-1  1f  succeeded  12.0s
                   x  etcd-2  2f  failed     12.0s  Not healthy.
                   .  etcd-3  3f  pending
@@ -162,8 +163,30 @@ final class RolloutCommandsTest extends CtlFixture {
                 Failed gates on etcd-2 (2f):
                   others-healthy  etcd-3 is unreachable.
                 Next: to plan a rollout for the remaining members: etcd-agentctl rolling-restart --members 2f,3f \
-                --hook upgrade --failure-budget 1 --if-version-older-than 3.5.21 --dry-run
+                --hook upgrade --failure-budget 1 --dry-run
                 """, ctl("rollout").out());
+    }
+
+    @Test
+    void status_abortedUpgrade_printsBackupAndPointOfNoReturn() throws IOException {
+        startAgent(json(RolloutView.builder("r-1", RolloutKind.UPGRADE, "uid 0", STARTED_AT)
+                .state(RolloutState.ABORTED)
+                .hook("install")
+                .upgrade(new UpgradeView("3.6.17", "3.5.32", new UpgradeBackup("etcd-1", "/backups/etcd.db")))
+                .members(List.of(FIRST_SUCCEEDED, member(2, PENDING, null, ""), member(3, PENDING, null, "")))
+                .build()));
+
+        assertEquals("""
+                Upgrade r-1: aborted
+                  1 of 3 members upgraded, 2 not attempted.
+                  Requested at %s by uid 0 with --hook install
+                  Target version: 3.6.17
+                  Backup on etcd-1: /backups/etcd.db
+                  +  etcd-1  1f  succeeded  12.0s
+                  .  etcd-2  2f  pending
+                  .  etcd-3  3f  pending           [point of no return]
+                Next: to plan the upgrade of the remaining members: etcd-agentctl upgrade 3.6.17 --hook install --dry-run
+                """.formatted(STARTED_AT), ctl("rollout").out());
     }
 
     @Test
@@ -199,7 +222,7 @@ final class RolloutCommandsTest extends CtlFixture {
                 .notice(Notice.of(text).withDetail(text).withNext(text, text))
                 .reason(text)
                 .hook(text)
-                .ifVersionOlderThan(text)
+                .upgrade(new UpgradeView(text, text, new UpgradeBackup(text, text)))
                 .pause(new RolloutPause(text, text, text))
                 .notes(List.of(text))
                 .members(List.of(member(1, RUNNING, Phase.STOP, text), member(2, FAILED, Phase.STOP, text)))

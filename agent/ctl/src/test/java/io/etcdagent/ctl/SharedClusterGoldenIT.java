@@ -6,6 +6,7 @@ import io.etcdagent.ctl.GoldenCluster.Node;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.FaultPoints;
 import java.io.IOException;
 import java.util.List;
@@ -215,6 +216,11 @@ final class SharedClusterGoldenIT {
         cluster.run(leader, "rollout pause");
         cluster.run(leader, "defragment --cluster -y --reason 'after compaction'");
         cluster.run(leader, "rollout history");
+        cluster.awaitIdle();
+        cluster.run(follower, "upgrade latest --hook patch -y");
+        cluster.comment("The first version is older than the cluster's, and the second is the same.");
+        cluster.run(follower, "upgrade 3.0.0 --hook patch -y");
+        cluster.run(follower, "upgrade " + EtcdBinaries.version() + " --hook patch -y");
         cluster.verify();
     }
 

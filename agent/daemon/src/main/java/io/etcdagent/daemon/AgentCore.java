@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
@@ -34,9 +35,12 @@ import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.preflight.PendingRestart;
+import io.etcdagent.daemon.preflight.UpgradeCheck;
+import io.etcdagent.daemon.rollout.HostChecks;
 import io.etcdagent.daemon.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
+import io.etcdagent.daemon.rollout.UpgradeSteps;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport;
 import java.util.List;
@@ -53,7 +57,7 @@ import java.util.function.Supplier;
 public final class AgentCore implements AutoCloseable {
 
     /**
-     * Gives recovery, rebuild and maintenance operations access to the local member's data.
+     * Gives recovery, rebuild, maintenance and upgrades access to the local member's data.
      *
      * @param diagnosis diagnoses the local member from an observation
      * @param pendingRestart checks whether etcd has to restart to pick up a change
@@ -68,7 +72,9 @@ public final class AgentCore implements AutoCloseable {
             RestoredData restoredData,
             OtherClusters otherClusters,
             Function<ClusterId, HighWater> highWater,
-            StorageLimits storage) {}
+            StorageLimits storage,
+            UpgradeCheck upgradeCheck,
+            Backups backups) {}
 
     /** Additional services that must start and stop at specific points in the lifecycle of the core. */
     public interface Extension {
@@ -240,6 +246,18 @@ public final class AgentCore implements AutoCloseable {
                 time,
                 state.endedRollouts(),
                 new RolloutAuthorizer(host.clusterKey(), state.authorizationLedger(), time),
+                new HostChecks(
+                        cluster.sharedState(),
+                        config.keys(),
+                        CoreConfig.CALL_TIMEOUT,
+                        cluster.registry(),
+                        host.clusterKey(),
+                        localEtcd,
+                        observer,
+                        host.hooks(),
+                        data.upgradeCheck(),
+                        time),
+                new UpgradeSteps(localEtcd, observer, data.upgradeCheck(), data.backups(), time),
                 config.gateTimeout());
     }
 

@@ -31,6 +31,7 @@ import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.preflight.PendingRestartCheck;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
 import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.preflight.UpgradeCheck;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitState;
@@ -66,6 +67,7 @@ final class HostServices implements AgentCore.Extension {
     private final DiskSpaceReports diskSpace;
     private final InvalidValues invalidValues;
     private final Backups backups;
+    private final UpgradeCheck upgradeCheck;
 
     /** Each diagnosis holds a large part of etcd's log in memory, so only one runs at a time. */
     private final Time.Mutex diagnosisMutex;
@@ -156,6 +158,10 @@ final class HostServices implements AgentCore.Extension {
                 KeySpace.sections(config.keys(), time),
                 CoreConfig.CALL_TIMEOUT);
         cluster.sharedState().addPollTask(invalidValues::checkChanges);
+        upgradeCheck = new UpgradeCheck(
+                () -> platform.readNextStart(config.unit()),
+                () -> configTracker.current().member().map(LocalMember::settings),
+                time);
         backups = new Backups(
                 config.backups(),
                 new BackupFiles(
@@ -213,7 +219,9 @@ final class HostServices implements AgentCore.Extension {
                         platform.processLauncher()),
                 otherClusters,
                 rollbacks::highWater,
-                new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes));
+                new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes),
+                upgradeCheck,
+                backups);
     }
 
     /** Diagnoses the local member, including preflight findings for its next start. */

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.coordination.InvalidValues.Section;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.operation.replace.RebuildRecord;
+import io.etcdagent.daemon.rollout.HostChecks;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.time.Time;
 import java.util.List;
@@ -27,6 +28,7 @@ final class KeySpace {
                 new Section(
                         keys.highWaterMarks(),
                         entry -> RollbackDetector.validate(keys.highWaterMarks(), entry, time.now())),
+                new Section(keys.hostChecks(), HostChecks.FORMAT::read),
                 new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
                 new Section(keys.latestBackup(), Backups.LATEST_FORMAT::read),
                 new Section(keys.backupClaim(), Backups.CLAIM_FORMAT::read),

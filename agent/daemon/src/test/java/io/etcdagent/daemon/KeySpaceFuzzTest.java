@@ -20,6 +20,7 @@ import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.operation.replace.RebuildRecord;
+import io.etcdagent.daemon.rollout.HostChecks;
 import io.etcdagent.daemon.rollout.RolloutStore.CurrentPointer;
 import io.etcdagent.daemon.rollout.StoredRollouts;
 import io.etcdagent.daemon.testing.FakeTime;
@@ -71,6 +72,8 @@ final class KeySpaceFuzzTest {
         LOCK(KEYS.restartLockQueue() + "1", Samples.disruption("op-1", OperationKind.RESTART, Phase.QUEUE, NOW)),
         AGENT(KEYS.agents() + "a1", new AgentView("a1", "m1", "h1", "0.1.0", NOW, "5e1f")),
         ROLLOUT(KEYS.rollout("r1"), StoredRollouts.sample("r1")),
+        UPGRADE(KEYS.rollout("r1"), StoredRollouts.upgradeSample("r1")),
+        HOST_CHECK(KEYS.hostCheckRequest(), new HostChecks.SignedValue("request", "5e1f")),
         CURRENT_ROLLOUT(KEYS.currentRollout(), new CurrentPointer("r1")),
         HIGH_WATER(
                 KEYS.highWaterMarks() + "a1",
@@ -109,7 +112,7 @@ final class KeySpaceFuzzTest {
                 assertTrue(MESSAGE.matcher(e.getMessage()).matches(), e::getMessage);
                 return e.getMessage();
             }
-            if (this == ROLLOUT) {
+            if (this == ROLLOUT || this == UPGRADE) {
                 StoredRollouts.exercise(entry);
             }
             return "";

@@ -9,14 +9,12 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.util.List;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
@@ -39,17 +37,14 @@ final class RolloutPlanningIT {
         TestAgent leader = agents.leader();
         String initialKeys = etcdctl.run("get", "--prefix", ROLLOUTS_PREFIX);
 
-        RolloutView plan = agents.get(1).startRollout(request(null, true));
-        RolloutView filteredPlan = agents.get(1).startRollout(request("3.0.0", true));
+        RolloutView plan = agents.get(1).startRollout(request(true));
 
         assertEquals(RolloutState.PLANNED, plan.state());
         assertEquals(leader.name(), plan.members().get(2).name());
         List<String> gates = plan.gates().stream().map(GateView::name).toList();
         assertTrue(gates.containsAll(List.of("others-healthy", "every-agent-present")), plan.toString());
         assertTrue(plan.gates().stream().allMatch(GateView::passed), plan.toString());
-        assertTrue(
-                filteredPlan.members().stream().allMatch(member -> member.state() == RolloutMemberState.SKIPPED),
-                filteredPlan.toString());
+
         assertEquals(initialKeys, etcdctl.run("get", "--prefix", ROLLOUTS_PREFIX));
     }
 
@@ -64,7 +59,7 @@ final class RolloutPlanningIT {
 
         agents.get(0).awaitPendingWork("newer-format has format version 3");
         AgentProblemException refusal =
-                assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
+                assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(false)));
         assertEquals(503, refusal.problem().status());
         assertEquals(record, etcdctl.values(ROLLOUTS_PREFIX + "newer-format").strip());
 
@@ -80,10 +75,10 @@ final class RolloutPlanningIT {
         missingAgent.terminate();
 
         AgentProblemException refusal =
-                assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
+                assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(false)));
         // The request must wait for an agent that has just started, as after a fresh installation.
         missingAgent.start();
-        RolloutView plan = agents.get(0).startRollout(request(null, true));
+        RolloutView plan = agents.get(0).startRollout(request(true));
 
         assertEquals(
                 List.of("every-agent-present"),
@@ -92,11 +87,10 @@ final class RolloutPlanningIT {
         assertTrue(plan.gates().stream().allMatch(GateView::passed), plan.toString());
     }
 
-    private static RolloutRequest request(@Nullable String olderThan, boolean dryRun) {
+    private static RolloutRequest request(boolean dryRun) {
         return RolloutRequest.defaults()
                 .withReason("a test")
                 .withSettleSeconds(0.2)
-                .withIfVersionOlderThan(olderThan)
                 .withDryRun(dryRun);
     }
 }

@@ -35,9 +35,9 @@ final class RolloutResourceLeakIT {
 
     private static final int MEMBER_COUNT = 3;
 
-    /** A rollout that skips all members and finishes immediately. */
-    private static final RolloutRequest EMPTY_ROLLOUT =
-            RolloutRequest.defaults().withReason("a test").withIfVersionOlderThan("3.0.0");
+    /** A rollout that restarts nothing and finishes quickly. */
+    private static final RolloutRequest SHORT_ROLLOUT =
+            RolloutRequest.of(RolloutKind.DEFRAGMENT).withReason("a test").withSettleSeconds(0.0);
 
     private static final RolloutRequest FULL_ROLLOUT =
             RolloutRequest.of(RolloutKind.RESTART).withReason("a test").withSettleSeconds(0.0);
@@ -90,7 +90,10 @@ final class RolloutResourceLeakIT {
     void repeatedRollouts_leakNoThreadsMemoryLeasesOrKeys() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(MEMBER_COUNT))) {
             Etcdctl etcdctl = new Etcdctl(agents.get(0).endpoint());
-            runRollouts(agents, HISTORY_SIZE, EMPTY_ROLLOUT);
+            runRollouts(
+                    agents,
+                    HISTORY_SIZE,
+                    SHORT_ROLLOUT.withMembers(List.of(agents.get(0).name())));
             // Warm-up: starts all threads and loads all classes.
             runRollouts(agents, 3, FULL_ROLLOUT);
             List<Footprint> before = footprints(agents);

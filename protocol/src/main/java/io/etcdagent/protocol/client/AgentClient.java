@@ -21,6 +21,7 @@ import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutsView;
@@ -49,6 +50,9 @@ public final class AgentClient {
 
     /** An unavailable node responds with this status and a complete health report. */
     private static final int HTTP_UNAVAILABLE = 503;
+
+    /** Added to the timeout of a request for an upgrade, for which every agent reads its member's WAL. */
+    private static final Duration UPGRADE_CHECK_TIMEOUT = Duration.ofMinutes(1);
 
     private static final byte[] NO_BODY = {};
 
@@ -156,7 +160,10 @@ public final class AgentClient {
      * @param idempotencyKey a caller-chosen key, to be reused for retries
      */
     public RolloutView startRollout(RolloutRequest request, String idempotencyKey) throws AgentException {
-        return post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
+        AgentClient client = request.kind() == RolloutKind.UPGRADE
+                ? new AgentClient(transport, timeout.plus(UPGRADE_CHECK_TIMEOUT))
+                : this;
+        return client.post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
     }
 
     /** Returns the active or most recent rollout, or throws {@link AgentProblemException} if there is none. */

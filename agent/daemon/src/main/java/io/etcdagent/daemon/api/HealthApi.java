@@ -30,6 +30,8 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
@@ -132,6 +134,7 @@ public final class HealthApi implements AgentApi.Health {
                 .toList();
         CachedDisruption cached = sharedState.disruption();
         List<Notice> invalid = invalidValues.get();
+        RolloutView rollout = rollouts.active().orElse(null);
         HealthReport report = monitor.report(new AdditionalReasons(
                 disruptionReason(cached, staleAfter),
                 Stream.of(
@@ -139,11 +142,12 @@ public final class HealthApi implements AgentApi.Health {
                                 invalid.stream().map(Notice::summary),
                                 HealthChecks.imminentFailures(checks).stream())
                         .flatMap(Function.identity())
-                        .toList()));
+                        .toList(),
+                rollout != null && rollout.kind() == RolloutKind.UPGRADE && rollout.state() == RolloutState.RUNNING));
         DisruptionView disruption = cached.state() instanceof CachedDisruption.State.Present present
                 ? LockApi.toView(present.stored())
                 : null;
-        RolloutView rollout = rollouts.active().orElse(null);
+
         Optional<CheckView> otherCluster = clusters.check(report.node().unit().name());
         // The cached record and rollout of a cluster that has been replaced can never change again.
         boolean replaced = otherCluster.isPresent() && report.cluster().verdict() == Verdict.UNAVAILABLE;

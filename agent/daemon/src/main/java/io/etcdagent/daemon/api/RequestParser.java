@@ -49,6 +49,7 @@ final class RequestParser {
         checkReason(operation.reason());
         checkHook(operation.hook());
         checkIfRequired(operation.ifRequired(), operation.kind() == OperationKind.RESTART, operation.hook());
+        checkTargetVersion(operation.targetVersion(), operation.hook());
         checkSettleSeconds(operation.settleSeconds());
         // Whether the named gates can be overridden is checked later.
         require(
@@ -93,14 +94,19 @@ final class RequestParser {
         checkSettleSeconds(rollout.settleSeconds());
         require(
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
-                "\"hook\" is only valid for restarts.");
+                "\"hook\" is only valid for restarts and upgrades.");
         require(
                 FieldRules.isFailureBudget(rollout.failureBudget()),
                 "\"failureBudget\" must be between 0 and " + FieldRules.MAX_FAILURE_BUDGET + '.');
 
+        checkTargetVersion(rollout.targetVersion(), rollout.hook());
+        boolean isUpgrade = rollout.kind() == RolloutKind.UPGRADE;
         require(
-                FieldRules.isVersion(rollout.ifVersionOlderThan()),
-                "\"ifVersionOlderThan\" must be an etcd version, such as 3.5.0.");
+                isUpgrade == (rollout.targetVersion() != null),
+                "\"targetVersion\" is required for an upgrade, and only valid for an upgrade.");
+        require(
+                !isUpgrade || (rollout.members() == null && rollout.failureBudget() == 0),
+                "\"members\" and \"failureBudget\" are not valid for an upgrade.");
         List<String> members = rollout.members();
         require(members == null || !members.isEmpty(), "\"members\" must not be empty. Omit it to select all voters.");
         return rollout;
@@ -180,6 +186,13 @@ final class RequestParser {
         require(
                 !ifRequired || (isRestart && hook == null),
                 "\"ifRequired\" is only valid for a restart without a hook.");
+    }
+
+    private static void checkTargetVersion(@Nullable String version, @Nullable String hook) throws ApiException {
+        require(FieldRules.isVersion(version), "\"targetVersion\" must be an etcd release, such as 3.6.17.");
+        require(
+                version == null || (hook != null && !OperationRequest.isRebootHook(hook)),
+                "\"targetVersion\" requires a \"hook\" that installs it.");
     }
 
     private static void checkSettleSeconds(@Nullable Double seconds) throws ApiException {

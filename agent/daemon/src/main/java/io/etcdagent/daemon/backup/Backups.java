@@ -175,6 +175,8 @@ public final class Backups implements AutoCloseable {
 
     private volatile boolean verifyRequested;
 
+    private volatile @Nullable Path lastRequestedFile;
+
     // Used only by the loop thread.
     private Deadline nextAttempt;
 
@@ -609,6 +611,11 @@ public final class Backups implements AutoCloseable {
         return view();
     }
 
+    /** Returns the file of the latest on-demand backup that has succeeded since the agent started. */
+    public Optional<Path> lastRequestedFile() {
+        return Optional.ofNullable(lastRequestedFile);
+    }
+
     private Optional<BackupTask> runningTask() {
         return Optional.ofNullable(task).filter(current -> current.state() == OperationState.RUNNING);
     }
@@ -639,6 +646,7 @@ public final class Backups implements AutoCloseable {
             throw new SnapshotException(reason.get());
         }
         Backup backup = backUp();
+        lastRequestedFile = backup.file();
         String message = "Created and verified " + backup.file() + " (" + FileSize.format(backup.bytes())
                 + ", revision " + backup.revision() + ").";
         return revisionWarning == null ? message : message + " " + revisionWarning;

@@ -45,10 +45,11 @@ public final class HealthReporter {
      *
      * @param cluster a message stating that a member is or may be down for maintenance
      * @param node local problems, such as invalid configuration, with their remedies
+     * @param upgrading whether an upgrade is running, during which mixed versions are expected
      */
-    public record AdditionalReasons(Optional<String> cluster, List<String> node) {
+    public record AdditionalReasons(Optional<String> cluster, List<String> node, boolean upgrading) {
 
-        static final AdditionalReasons NONE = new AdditionalReasons(Optional.empty(), List.of());
+        static final AdditionalReasons NONE = new AdditionalReasons(Optional.empty(), List.of(), false);
     }
 
     /**
@@ -177,10 +178,13 @@ public final class HealthReporter {
                                 ? " is a learner until its agent promotes it."
                                 : " is a learner that has not been promoted.")));
         Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
-        if (versions.size() > 1) {
+        if (versions.size() > 1 && !additional.upgrading()) {
             reasons.add("Members run different etcd versions: " + formatGroups(versions, " on ", version -> version)
-                    + " To finish an upgrade, install the newer version on all hosts, then run: etcd-agentctl rolling-restart"
-                    + " --if-version-older-than VERSION");
+                    + " To bring all members to one version, see: etcd-agentctl upgrade --help");
+        }
+        if (view.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
+            reasons.add("A downgrade is enabled, which keeps the cluster version at the previous minor version."
+                    + " Unless the members are being downgraded, run: etcdctl downgrade cancel");
         }
         if (view.isListStale()) {
             reasons.add(describeListAge(view));

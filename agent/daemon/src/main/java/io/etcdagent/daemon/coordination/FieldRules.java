@@ -25,7 +25,7 @@ public final class FieldRules {
     public static final int MAX_LINE_LENGTH = 2000;
 
     private static final Pattern HOOK_NAME = Pattern.compile("[a-z0-9][a-z0-9._-]{0,254}");
-    private static final Pattern VERSION = Pattern.compile("v?[0-9]{1,6}([.][0-9]{1,6}){0,2}");
+    private static final Pattern VERSION = Pattern.compile("[1-9]([.](0|[1-9][0-9]{0,5})){2}");
     private static final Pattern HEX_ID = Pattern.compile("0|[1-9a-f][0-9a-f]{0,15}");
     private static final Pattern ID = Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]{0,63}");
 
@@ -52,6 +52,7 @@ public final class FieldRules {
         return matches(HOOK_NAME, text);
     }
 
+    /** Returns whether the text is an etcd release, such as {@code 3.6.17}. */
     public static boolean isVersion(@Nullable String text) {
         return matches(VERSION, text);
     }

@@ -82,6 +82,19 @@ public record Keys(String prefix) {
         return backups() + "claim";
     }
 
+    /** Returns the prefix of the keys with which the agents check their hosts before an upgrade. */
+    public String hostChecks() {
+        return prefix + "/host-checks/";
+    }
+
+    public String hostCheckRequest() {
+        return hostChecks() + "request";
+    }
+
+    public String hostCheckResult(MemberId member) {
+        return hostChecks() + member.hex();
+    }
+
     public String rollouts() {
         return prefix + "/rollouts/";
     }

@@ -395,7 +395,7 @@ final class FailureCatalog {
                     .describe("This etcd version cannot start because the WAL of {member} contains v2 API data.")
                     .explain("etcd 3.6 removed the v2 store and rejects data that it cannot migrate.")
                     .nextStep(new NextStep(
-                                    "If a rolling restart is upgrading the cluster, abort it first",
+                                    "If a rollout is upgrading the cluster, abort it first",
                                     "etcd-agentctl rollout abort")
                             .optional())
                     .manualStep("Reinstall the previous etcd version on this host, which can use the existing data.")

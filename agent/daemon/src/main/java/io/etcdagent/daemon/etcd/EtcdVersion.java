@@ -33,6 +33,20 @@ public record EtcdVersion(int major, int minor, int patch) implements Comparable
         return digits == null ? 0 : Integer.parseInt(digits);
     }
 
+    /** Returns the first release of this minor version, which is how etcd represents a cluster version. */
+    public EtcdVersion withoutPatch() {
+        return new EtcdVersion(major, minor, 0);
+    }
+
+    /** Returns the major and minor version, such as {@code 3.5}. */
+    public String minorVersion() {
+        return major + "." + minor;
+    }
+
+    public boolean isOlderThan(EtcdVersion other) {
+        return compareTo(other) < 0;
+    }
+
     /** Returns whether this version has learners. An older one adds a voter instead. */
     public boolean supportsLearners() {
         return compareTo(new EtcdVersion(3, 4, 0)) >= 0;

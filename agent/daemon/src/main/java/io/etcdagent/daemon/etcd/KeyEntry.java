@@ -9,7 +9,7 @@ import io.etcd.jetcd.api.KeyValue;
  * @param value a view of the response buffer, to avoid copying large values; empty in a keys-only response
  * @param createRevision 0 for a deleted key, as are {@code version} and {@code lease}
  * @param version the number of writes since the key was created
- * @param lease the ID of the attached lease, or 0
+ * @param lease the ID of the attached lease, or 0. Always 0 in a keys-only response of etcd 3.7 (etcd-io/etcd#22209)
  */
 @SuppressWarnings("ArrayRecordComponent") // never compared, and the array is not shared
 public record KeyEntry(byte[] key, ByteString value, long createRevision, long modRevision, long version, long lease) {

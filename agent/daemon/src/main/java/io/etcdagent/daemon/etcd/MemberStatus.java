@@ -1,6 +1,9 @@
 package io.etcdagent.daemon.etcd;
 
+import com.google.protobuf.ByteString;
 import io.etcd.jetcd.api.StatusResponse;
+import io.etcdagent.datadir.ProtoMessage;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 
@@ -12,6 +15,7 @@ import java.util.List;
  * @param dbSize the size of the database file, including free pages
  * @param dbSizeInUse the size excluding free pages
  * @param errors the first few problems that etcd reports, such as an alarm or a missing leader
+ * @param downgradeEnabled whether {@code etcdctl downgrade enable} is in effect; reported since etcd 3.6
  */
 public record MemberStatus(
         ClusterId clusterId,
@@ -24,9 +28,13 @@ public record MemberStatus(
         long raftAppliedIndex,
         long dbSize,
         long dbSizeInUse,
-        List<String> errors) {
+        List<String> errors,
+        boolean downgradeEnabled) {
 
     private static final long WAL_SEGMENT_BYTES = 64L << 20;
+
+    /** {@code downgradeInfo}, which is missing from jetcd's rpc.proto. Its field 1 is {@code enabled}. */
+    private static final int DOWNGRADE_INFO_FIELD = 13;
 
     /**
      * Converts a response. etcd 3.3 and earlier have no field for the applied index, but report it as the raft index.
@@ -43,7 +51,18 @@ public record MemberStatus(
                 isBefore34(response.getVersion()) ? response.getRaftIndex() : response.getRaftAppliedIndex(),
                 response.getDbSize(),
                 response.getDbSizeInUse(),
-                response.getErrorsList().stream().limit(Alarm.MAX_PER_TYPE).toList());
+                response.getErrorsList().stream().limit(Alarm.MAX_PER_TYPE).toList(),
+                isDowngradeEnabled(response));
+    }
+
+    private static boolean isDowngradeEnabled(StatusResponse response) {
+        List<ByteString> info =
+                response.getUnknownFields().getField(DOWNGRADE_INFO_FIELD).getLengthDelimitedList();
+        try {
+            return !info.isEmpty() && new ProtoMessage(info.get(0)).varint(1) != 0;
+        } catch (IOException e) {
+            return false;
+        }
     }
 
     private static boolean isBefore34(String version) {
@@ -78,8 +97,8 @@ public record MemberStatus(
     }
 
     /**
-     * Returns whether the member has a leader and no errors, and its identity, version, role, leader and term are
-     * unchanged.
+     * Returns whether the member has a leader and no errors, and its identity, version, role, leader, term and
+     * downgrade flag are unchanged.
      */
     public boolean isUnchangedSince(MemberStatus previous) {
         return clusterId.equals(previous.clusterId)
@@ -89,6 +108,7 @@ public record MemberStatus(
                 && leader.equals(previous.leader)
                 && raftTerm == previous.raftTerm
                 && learner == previous.learner
+                && downgradeEnabled == previous.downgradeEnabled
                 && errors.isEmpty();
     }
 }

@@ -37,6 +37,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
     Optional<String> run(OperationRun run, String name) throws InterruptedException {
         run.advance(Phase.HOOK, "running hook '" + name + "'");
         try {
+            hooks.setTargetVersion(Optional.ofNullable(run.request().targetVersion()));
             // The hook keeps running if the agent exits, because it may be upgrading the agent.
             Hooks.RunningHook hook = hooks.start(name);
             Optional<Hooks.HookResult> result = awaitResult(run, hook);

@@ -149,6 +149,14 @@ public final class AuthorizationLedger {
         return saved ? Claim.GRANTED : Claim.NOT_RECORDED;
     }
 
+    /** Discards the success of a hook that did not have its effect, so that the next authorization may repeat it. */
+    synchronized void discardSuccess() {
+        HookRun run = entry.hookRun();
+        if (run != null) {
+            update(entry.withHookRun(new HookRun(run.hook(), run.serial(), run.invocationId(), false)));
+        }
+    }
+
     /** Returns whether a claimed hook is not yet known to have succeeded. */
     synchronized boolean isAwaitingResult() {
         HookRun run = entry.hookRun();

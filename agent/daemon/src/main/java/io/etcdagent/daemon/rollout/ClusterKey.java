@@ -13,6 +13,7 @@ import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.GeneralSecurityException;
+import java.security.MessageDigest;
 import java.util.HexFormat;
 import java.util.Optional;
 import java.util.Set;
@@ -132,6 +133,12 @@ public final class ClusterKey {
     /** Returns a public fingerprint, with which agents compare their keys. */
     public String id() {
         return mac("key ID").substring(0, ID_LENGTH);
+    }
+
+    /** Returns whether {@code mac} is the HMAC of the message. The comparison takes constant time. */
+    boolean verify(String message, String mac) {
+        return MessageDigest.isEqual(
+                mac(message).getBytes(StandardCharsets.UTF_8), mac.getBytes(StandardCharsets.UTF_8));
     }
 
     /** Returns the HMAC of a message, in hexadecimal. */

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.rollout;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -15,12 +16,13 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem.ConflictView;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.RolloutView.UpgradeBackup;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.time.Instant;
 import java.time.ZonedDateTime;
 import java.util.ArrayList;
@@ -75,6 +77,17 @@ public record Rollout(
 
     boolean hasHook() {
         return view.hook() != null;
+    }
+
+    /** Returns the version that an upgrade installs, or empty for any other kind. */
+    Optional<EtcdVersion> targetVersion() {
+        return Optional.ofNullable(view.upgrade())
+                .map(UpgradeView::targetVersion)
+                .flatMap(EtcdVersion::parse);
+    }
+
+    Optional<UpgradeBackup> backup() {
+        return Optional.ofNullable(view.upgrade()).map(UpgradeView::backup);
     }
 
     boolean isRunning() {
@@ -194,14 +207,15 @@ public record Rollout(
                         now);
     }
 
-    private String successSummary() {
+    String successSummary() {
         int total = view.members().size();
         int succeededCount = view.membersInState(RolloutMemberState.SUCCEEDED).size();
         if (succeededCount == 0) {
             return title() + " succeeded: all members were skipped.";
         }
-        String action = view.kind() == RolloutKind.RESTART ? "restarted" : "defragmented";
-        return title() + " succeeded: " + succeededCount + " of " + total + " members " + action + " and verified"
+
+        return title() + " succeeded: " + succeededCount + " of " + total + " members "
+                + view.kind().pastParticiple() + " and verified"
                 + (succeededCount == total ? "." : ", " + (total - succeededCount) + " skipped.");
     }
 
@@ -235,9 +249,8 @@ public record Rollout(
         List<String> notes = new ArrayList<>(view.notes());
         List<RolloutMemberView> members = new ArrayList<>();
         for (RolloutMemberView member : view.members()) {
-            boolean finished =
-                    member.state() == RolloutMemberState.SUCCEEDED || member.state() == RolloutMemberState.SKIPPED;
-            if (finished || memberList.find(MemberId.parse(member.id())).isPresent()) {
+            if (member.state().isDone()
+                    || memberList.find(MemberId.parse(member.id())).isPresent()) {
                 members.add(member);
             } else {
                 members.add(withState(member, RolloutMemberState.SKIPPED, Notice.of("Removed from the cluster."), now));
@@ -278,7 +291,7 @@ public record Rollout(
      * Changes the state at an operator's request. Returns the rollout unchanged if it is already in that state.
      *
      * <p>After a pause or an abort no further step starts, but a member that is down is still started and verified.
-     * Resuming retries the failed members.
+     * Resuming retries the failed members, and makes an upgrade create a new backup.
      */
     Rollout transitionTo(RolloutState target, String requestedBy, String reason, String now)
             throws RequestRefusedException {
@@ -318,10 +331,11 @@ public record Rollout(
                         : member)
                 .toList();
         return withView(view.toBuilder()
-                .state(RolloutState.RUNNING)
-                .notice(notice)
-                .pause(null)
-                .members(members));
+                        .state(RolloutState.RUNNING)
+                        .notice(notice)
+                        .pause(null)
+                        .members(members))
+                .withBackup(null);
     }
 
     Rollout pauseAutomatically(Notice cause, String now) {
@@ -345,6 +359,12 @@ public record Rollout(
                 .map(member -> member.id().equals(updated.id()) ? updated : member)
                 .toList();
         return withView(view.toBuilder().members(members));
+    }
+
+    /** Sets the backup of an upgrade. Returns any other rollout unchanged. */
+    Rollout withBackup(@Nullable UpgradeBackup backup) {
+        UpgradeView upgrade = view.upgrade();
+        return upgrade == null ? this : withView(view.toBuilder().upgrade(upgrade.withBackup(backup)));
     }
 
     Rollout withInvocationId(String newInvocationId) {

@@ -11,8 +11,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -109,6 +108,16 @@ public final class RolloutAuthorizer {
         }
     }
 
+    /** Returns whether an operator started this rollout, and this host has seen neither its end nor a later one. */
+    boolean isAuthentic(Rollout rollout) {
+        return keySource
+                .find()
+                .flatMap(key -> verify(rollout, key))
+                .map(authorization -> ledger.status(rollout.id(), authorization.serial()))
+                .filter(status -> status == Status.VALID || status == Status.SUSPENDED)
+                .isPresent();
+    }
+
     private static Notice describeInvalidMac(String host) {
         return Notice.of("It is not authenticated by the cluster key on " + host + ".")
                 .withDetail("Either the hosts have different keys, or a client of etcd wrote or modified the rollout.")
@@ -156,9 +165,8 @@ public final class RolloutAuthorizer {
     /** Returns the rollout's authorization if its MAC is valid. */
     private static Optional<Authorization> verify(Rollout rollout, ClusterKey key) {
         return Optional.ofNullable(rollout.authorization())
-                .filter(authorization -> MessageDigest.isEqual(
-                        key.mac(signedContent(rollout, authorization.serial())).getBytes(StandardCharsets.UTF_8),
-                        authorization.mac().getBytes(StandardCharsets.UTF_8)));
+                .filter(authorization ->
+                        key.verify(signedContent(rollout, authorization.serial()), authorization.mac()));
     }
 
     /**
@@ -167,6 +175,7 @@ public final class RolloutAuthorizer {
      */
     private static String signedContent(Rollout rollout, long serial) {
         RolloutView view = rollout.view();
+        UpgradeView upgrade = view.upgrade();
         Stream<String> parameters = Stream.of(
                 "rollout v1",
                 rollout.clusterId(),
@@ -179,7 +188,7 @@ public final class RolloutAuthorizer {
                 view.reason(),
                 Long.toString(view.settleMillis()),
                 Integer.toString(view.failureBudget()),
-                view.ifVersionOlderThan(),
+                upgrade == null ? null : upgrade.previousVersion() + " to " + upgrade.targetVersion(),
                 view.window(),
                 rollout.window());
         Stream<String> members = view.members().stream().flatMap(member -> Stream.of(member.id(), member.name()));

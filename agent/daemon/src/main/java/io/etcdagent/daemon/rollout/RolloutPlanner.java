@@ -33,6 +33,7 @@ import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
@@ -62,6 +63,7 @@ public final class RolloutPlanner {
     private final GateCheck stopGates;
     private final Hooks hooks;
     private final RolloutAuthorizer authorizer;
+    private final HostChecks hostChecks;
     private final Time time;
 
     RolloutPlanner(
@@ -71,6 +73,7 @@ public final class RolloutPlanner {
             GateCheck stopGates,
             Hooks hooks,
             RolloutAuthorizer authorizer,
+            HostChecks hostChecks,
             Time time) {
         this.store = store;
         this.registry = registry;
@@ -78,13 +81,22 @@ public final class RolloutPlanner {
         this.stopGates = stopGates;
         this.hooks = hooks;
         this.authorizer = authorizer;
+        this.hostChecks = hostChecks;
         this.time = time;
     }
 
     /** Returns the gates that a rollout checks in addition to the stop gates. */
     public static Set<GateId> gateIds() {
         return Set.of(
-                GateId.EVERY_MEMBER_HEALTHY, GateId.EVERY_AGENT_PRESENT, GateId.HOOK_RUNNABLE, GateId.CLUSTER_KEY);
+                GateId.EVERY_MEMBER_HEALTHY,
+                GateId.EVERY_AGENT_PRESENT,
+                GateId.HOOK_RUNNABLE,
+                GateId.CLUSTER_KEY,
+                GateId.UPGRADE_PATH,
+                GateId.EVERY_HOST_CHECKED,
+                GateId.SETTINGS_SUPPORTED,
+                GateId.NO_V2_DATA,
+                GateId.STORED_MEMBERS);
     }
 
     /**
@@ -109,7 +121,7 @@ public final class RolloutPlanner {
             }
             ClusterView cluster = observer.observeCluster();
             Rollout rollout = plan(node, request, requestedBy, key, cluster);
-            List<GateView> failedGates = Gate.failed(checkGates(rollout.view(), cluster));
+            List<GateView> failedGates = Gate.failed(checkGates(rollout, cluster));
             if (!failedGates.isEmpty()) {
                 throw new RequestRefusedException(
                         Notice.of(rollout.view().kind().displayName() + " refused. Nothing was started."), failedGates);
@@ -129,11 +141,11 @@ public final class RolloutPlanner {
         }
     }
 
-    /** Returns the rollout that would be started now, with the results of all gates. Writes nothing. */
+    /** Returns the rollout that would be started now, with the results of all gates. Does not store it. */
     RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
         ClusterView cluster = observer.observeCluster();
         Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
-        List<GateView> gates = checkGates(plan.view(), cluster);
+        List<GateView> gates = checkGates(plan, cluster);
         gates.add(checkNoOtherRollout(node));
         String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
         return plan.asPlan(Notice.of("Dry run: " + outcome + " Nothing was started."), gates);
@@ -151,6 +163,16 @@ public final class RolloutPlanner {
         List<RolloutMemberView> members = planMembers(request, cluster, time.timestamp());
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
         String id = Operations.newId(time);
+        List<String> notes = new ArrayList<>();
+        UpgradeView upgrade = null;
+        EtcdVersion target = targetVersion(request).orElse(null);
+        if (target != null) {
+            EtcdVersion oldest = UpgradePath.oldestVersion(cluster, target);
+            upgrade = new UpgradeView(target.toString(), oldest.toString(), null);
+            notes.addAll(UpgradePath.notes(oldest, target));
+        }
+        window.ifPresent(
+                parsed -> notes.add("Members are stopped only in the maintenance window " + parsed.text() + "."));
         RolloutView view = RolloutView.builder(
                         id,
                         kind,
@@ -163,15 +185,9 @@ public final class RolloutPlanner {
                 .settleMillis(
                         OperationRequest.settleTime(request.settleSeconds()).toMillis())
                 .failureBudget(request.failureBudget())
-                .ifVersionOlderThan(
-                        versionThreshold(request).map(EtcdVersion::toString).orElse(null))
+                .upgrade(upgrade)
                 .window(request.window())
-                .notes(
-                        window
-                                .map(parsed ->
-                                        "Members are stopped only in the maintenance window " + parsed.text() + ".")
-                                .stream()
-                                .toList())
+                .notes(notes)
                 .members(members)
                 .build();
         List<String> memberIds = members.stream().map(RolloutMemberView::id).toList();
@@ -197,9 +213,8 @@ public final class RolloutPlanner {
         }
     }
 
-    /** Returns the lowest version at which a member is skipped. */
-    private static Optional<EtcdVersion> versionThreshold(RolloutRequest request) {
-        return Optional.ofNullable(request.ifVersionOlderThan()).flatMap(EtcdVersion::parse);
+    private static Optional<EtcdVersion> targetVersion(RolloutRequest request) {
+        return Optional.ofNullable(request.targetVersion()).flatMap(EtcdVersion::parse);
     }
 
     /** Returns the rollout that was started with the same idempotency key. */
@@ -245,7 +260,7 @@ public final class RolloutPlanner {
                 .filter(MemberStatus::isLeader)
                 .map(MemberStatus::memberId)
                 .findFirst();
-        Optional<EtcdVersion> threshold = versionThreshold(request);
+        Optional<EtcdVersion> target = targetVersion(request);
         List<RolloutMemberView> members = new ArrayList<>();
         for (Member member : selected) {
             boolean isLeader = leader.isPresent() && leader.get().equals(member.id());
@@ -253,12 +268,12 @@ public final class RolloutPlanner {
                     + (request.ifRequired() ? " Skipped unless a restart is pending." : "");
             RolloutMemberView view =
                     RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : "");
-            Optional<String> skipReason = threshold.isEmpty()
-                    ? Optional.empty()
-                    : versionSkipReason(version(member, cluster), threshold.get());
-            members.add(skipReason
-                    .map(reason -> Rollout.withState(view, RolloutMemberState.SKIPPED, Notice.of(reason), now))
-                    .orElse(view));
+            boolean upgraded = target.isPresent() && target.get().equals(version(member, cluster));
+            members.add(
+                    upgraded
+                            ? Rollout.withState(
+                                    view, RolloutMemberState.SKIPPED, UpgradeSteps.alreadyUpgraded(target.get()), now)
+                            : view);
         }
         return Rollout.sortMembers(members, leader);
     }
@@ -296,13 +311,6 @@ public final class RolloutPlanner {
                 Notice.of("Rollout refused. Nothing was started.").withDetail(reason));
     }
 
-    /** Returns why a member is skipped because of its version, or empty if it is not. */
-    static Optional<String> versionSkipReason(EtcdVersion current, EtcdVersion threshold) {
-        return current.compareTo(threshold) >= 0
-                ? Optional.of("Already runs etcd " + current + ", which is not older than " + threshold + ".")
-                : Optional.empty();
-    }
-
     private static EtcdVersion version(Member member, ClusterView cluster) throws RequestRefusedException {
         return cluster.status(member.id())
                 .flatMap(status -> EtcdVersion.parse(status.version()))
@@ -314,7 +322,7 @@ public final class RolloutPlanner {
     }
 
     /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
-    private List<GateView> checkGates(RolloutView plan, ClusterView cluster) {
+    private List<GateView> checkGates(Rollout plan, ClusterView cluster) {
         List<GateView> gates = new ArrayList<>(stopGates.dryRun());
         GateView membersHealthy = checkMembersHealthy(cluster);
         boolean localHealthy = cluster.localMember().map(cluster::isHealthy).orElse(false);
@@ -324,14 +332,26 @@ public final class RolloutPlanner {
         // Do not wait for agents if another gate has already failed.
         Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
         Deadline deadline = time.after(timeout);
-        List<RolloutMemberView> members = plan.membersInState(RolloutMemberState.PENDING);
+        List<RolloutMemberView> members = plan.view().membersInState(RolloutMemberState.PENDING);
         GateView agentsPresent = checkAgentsPresent(cluster, members, deadline);
         gates.add(agentsPresent);
-        String hook = plan.hook();
-        if (hook != null) {
-            gates.add(checkHookRunnable(hook));
-            gates.add(checkClusterKey(members, agentsPresent, deadline));
+        String hook = plan.view().hook();
+        if (hook == null) {
+            return gates;
         }
+        gates.add(checkHookRunnable(hooks, hook));
+        GateView clusterKey = checkClusterKey(members, agentsPresent, deadline);
+        gates.add(clusterKey);
+        plan.targetVersion().ifPresent(target -> {
+            gates.add(UpgradePath.check(target, cluster));
+            gates.addAll(
+                    clusterKey.passed()
+                            ? hostChecks.checkAll(members, target, hook, cluster)
+                            : List.of(GateView.fail(
+                                            GateId.EVERY_HOST_CHECKED,
+                                            "Cannot check the hosts without the cluster key.")
+                                    .withCause(GateId.CLUSTER_KEY)));
+        });
         return gates;
     }
 
@@ -426,7 +446,7 @@ public final class RolloutPlanner {
      * Checks the hook on this node only. If it is missing on another node, the rollout pauses before anything is
      * stopped there.
      */
-    private GateView checkHookRunnable(String hook) {
+    static GateView checkHookRunnable(Hooks hooks, String hook) {
         Optional<String> blocker = hooks.blocker(hook);
         return blocker.isEmpty()
                 ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook '" + hook + "' can run on this node.")

@@ -9,6 +9,8 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.RolloutView.UpgradeBackup;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.time.DateTimeException;
 import java.util.HashSet;
 import java.util.Set;
@@ -39,13 +41,19 @@ final class RolloutRules {
         require("endedAt", FieldRules.isLine(view.endedAt()));
         require(
                 "hook",
-                FieldRules.isHookName(view.hook()) && (view.hook() == null || view.kind() == RolloutKind.RESTART));
+                FieldRules.isHookName(view.hook()) && (view.hook() == null || view.kind() != RolloutKind.DEFRAGMENT));
         require("ifRequired", !view.ifRequired() || (view.hook() == null && view.kind() == RolloutKind.RESTART));
         require(
                 "settleMillis",
                 view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());
         require("failureBudget", FieldRules.isFailureBudget(view.failureBudget()));
-        require("ifVersionOlderThan", FieldRules.isVersion(view.ifVersionOlderThan()));
+        UpgradeView upgrade = view.upgrade();
+        // Only a rollout with a hook is authenticated.
+        require(
+                "upgrade",
+                view.kind() == RolloutKind.UPGRADE
+                        ? upgrade != null && view.hook() != null && isUpgrade(upgrade)
+                        : upgrade == null);
         RolloutPause pause = view.pause();
         require("pause", pause == null || (FieldRules.isLine(pause.pausedBy()) && FieldRules.isLine(pause.since())));
         Set<String> memberIds = new HashSet<>();
@@ -55,6 +63,13 @@ final class RolloutRules {
             require("members.startedAt", FieldRules.isLine(member.startedAt()));
             require("members.endedAt", FieldRules.isLine(member.endedAt()));
         }
+    }
+
+    private static boolean isUpgrade(UpgradeView upgrade) {
+        UpgradeBackup backup = upgrade.backup();
+        return FieldRules.isVersion(upgrade.targetVersion())
+                && FieldRules.isVersion(upgrade.previousVersion())
+                && (backup == null || (FieldRules.isLine(backup.memberName()) && FieldRules.isLine(backup.file())));
     }
 
     private static boolean isWindow(@Nullable String text) {

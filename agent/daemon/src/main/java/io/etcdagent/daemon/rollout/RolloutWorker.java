@@ -3,7 +3,6 @@ package io.etcdagent.daemon.rollout;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.operation.Coordination;
@@ -24,7 +23,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
@@ -54,14 +53,13 @@ final class RolloutWorker {
     private static final DateTimeFormatter OPENING_FORMAT =
             DateTimeFormatter.ofPattern("uuuu-MM-dd HH:mm VV", Locale.ROOT);
 
-    private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(2);
-
     private final RolloutStore store;
     private final AgentRegistry registry;
     private final Operations operations;
     private final LocalEtcd localEtcd;
     private final Coordination coordination;
     private final RolloutAuthorizer authorizer;
+    private final UpgradeSteps upgradeSteps;
     private final Duration verifyTimeout;
     private final Duration hookTimeout;
     private final Duration gateTimeout;
@@ -96,6 +94,7 @@ final class RolloutWorker {
             LocalEtcd localEtcd,
             Coordination coordination,
             RolloutAuthorizer authorizer,
+            UpgradeSteps upgradeSteps,
             Duration verifyTimeout,
             Duration hookTimeout,
             Time time,
@@ -107,6 +106,7 @@ final class RolloutWorker {
         this.localEtcd = localEtcd;
         this.coordination = coordination;
         this.authorizer = authorizer;
+        this.upgradeSteps = upgradeSteps;
         this.verifyTimeout = verifyTimeout;
         this.hookTimeout = hookTimeout;
         this.gateTimeout = gateTimeout;
@@ -152,7 +152,7 @@ final class RolloutWorker {
         if (!rollout.isRunning()) {
             stallDetector.reset();
         }
-        Rollout concluded = rollout.conclude(time.timestamp());
+        Rollout concluded = conclude(rollout);
         Optional<RolloutMemberView> localMember = rollout.member(member);
         Optional<RolloutMemberView> nextMember = rollout.isRunning() ? rollout.nextMember(leader) : Optional.empty();
         Optional<Notice> rejection = localMember
@@ -172,6 +172,15 @@ final class RolloutWorker {
                 write(updated);
             }
         }
+    }
+
+    private Rollout conclude(Rollout rollout) {
+        Rollout concluded = rollout.conclude(time.timestamp());
+        boolean allDone = rollout.isActive() && concluded.view().state() == RolloutState.SUCCEEDED;
+        return rollout.targetVersion()
+                .filter(target -> allDone)
+                .map(target -> upgradeSteps.finish(rollout, target))
+                .orElse(concluded);
     }
 
     /** Writes a change to the state of the rollout. The first agent to write it wins. */
@@ -202,9 +211,9 @@ final class RolloutWorker {
 
     /** Starts the step of the local member. Returns false if it cannot start yet, after reporting the reason. */
     private boolean startStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        Optional<String> skipReason = versionSkipReason(rollout);
-        if (skipReason.isPresent()) {
-            report(rollout, localMember, RolloutMemberState.SKIPPED, Notice.of(skipReason.get()));
+        Optional<EtcdVersion> target = rollout.targetVersion();
+        if (target.isPresent() && target.equals(upgradeSteps.runningVersion())) {
+            report(rollout, localMember, RolloutMemberState.SKIPPED, UpgradeSteps.alreadyUpgraded(target.get()));
             return true;
         }
         Optional<ZonedDateTime> nextOpening = rollout.nextOpening(time.now());
@@ -241,6 +250,11 @@ final class RolloutWorker {
             report(rollout, localMember, RolloutMemberState.PENDING, notice);
             return false;
         }
+        Optional<Rollout> preparing = target.flatMap(version -> upgradeSteps.prepare(rollout, localMember, version));
+        if (preparing.isPresent()) {
+            writeIfChanged(rollout, preparing.get());
+            return true;
+        }
         if (!claimHook(rollout, localMember, invocationId.get())) {
             return true;
         }
@@ -261,6 +275,10 @@ final class RolloutWorker {
             throws CoordinationException {
         // The new operation will overwrite the checkpoint that shows the result of the previous one.
         recordHookResult();
+        if (rollout.targetVersion().isPresent()) {
+            // The member does not run the target version, whatever a previous run of the hook has reported.
+            authorizer.ledger().discardSuccess();
+        }
         String hook = rollout.view().hook();
         Claim claim = hook == null ? Claim.GRANTED : authorizer.ledger().claimHook(hook, invocationId);
         String outcome = switch (claim) {
@@ -278,8 +296,9 @@ final class RolloutWorker {
     }
 
     private void submitOperation(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        OperationRequest request = OperationRequest.of(
-                        rollout.view().kind() == RolloutKind.RESTART ? OperationKind.RESTART : OperationKind.DEFRAGMENT)
+        OperationRequest request = OperationRequest.of(rollout.view().kind().operation())
+                .withTargetVersion(
+                        rollout.targetVersion().map(EtcdVersion::toString).orElse(null))
                 .withReason(rollout.view().reason())
                 .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
                 .withHook(rollout.view().hook())
@@ -411,7 +430,7 @@ final class RolloutWorker {
         Optional<LastOperation> restart = coordination
                 .store()
                 .lastOperation()
-                .filter(last -> rollout.view().kind() == RolloutKind.RESTART
+                .filter(last -> rollout.view().kind().operation() == OperationKind.RESTART
                         && last.kind() == OperationKind.RESTART
                         && last.hasStopped(previousInvocationId));
         String hook = rollout.view().hook();
@@ -466,23 +485,6 @@ final class RolloutWorker {
         return pendingWork instanceof PendingWork.None ? Optional.empty() : Optional.of(pendingWork.notice());
     }
 
-    private Optional<String> versionSkipReason(Rollout rollout) {
-        Optional<EtcdVersion> threshold =
-                Optional.ofNullable(rollout.view().ifVersionOlderThan()).flatMap(EtcdVersion::parse);
-        return threshold.flatMap(
-                version -> runningVersion().flatMap(current -> RolloutPlanner.versionSkipReason(current, version)));
-    }
-
-    /** Returns the etcd version of the local member, or empty if it is unreachable. */
-    private Optional<EtcdVersion> runningVersion() {
-        try {
-            return EtcdVersion.parse(
-                    localEtcd.connection().status(STATUS_TIMEOUT).version());
-        } catch (EtcdException e) {
-            return Optional.empty();
-        }
-    }
-
     private Optional<String> invocationId() {
         try {
             return localEtcd.unit().state().invocationId();
@@ -498,7 +500,14 @@ final class RolloutWorker {
 
     /** Writes the state of the local member. A write that loses a race is repeated on the next poll. */
     private void report(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        Rollout updated = rollout.withMember(localMember);
+        RolloutMemberView verified = rollout.targetVersion()
+                .filter(target -> localMember.state() == RolloutMemberState.SUCCEEDED)
+                .map(target -> upgradeSteps.verify(localMember, target))
+                .orElse(localMember);
+        writeIfChanged(rollout, rollout.withMember(verified));
+    }
+
+    private void writeIfChanged(Rollout rollout, Rollout updated) throws CoordinationException {
         if (!updated.equals(rollout)) {
             store.write(updated);
         }

@@ -20,6 +20,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -55,6 +56,8 @@ public final class Rollouts implements AutoCloseable {
     private final RolloutStore store;
     private final RolloutPlanner planner;
     private final RolloutAuthorizer authorizer;
+    private final HostChecks hostChecks;
+    private final UpgradeSteps upgradeSteps;
 
     // Used only by the loop thread.
     private final RolloutWorker worker;
@@ -88,14 +91,19 @@ public final class Rollouts implements AutoCloseable {
             Time time,
             EndedRollouts endedRollouts,
             RolloutAuthorizer authorizer,
+            HostChecks hostChecks,
+            UpgradeSteps upgradeSteps,
             Duration gateTimeout) {
         this.authorizer = authorizer;
+        this.hostChecks = hostChecks;
+        this.upgradeSteps = upgradeSteps;
         this.endedRollouts = endedRollouts;
         this.store = store;
         this.node = localEtcd::node;
         this.time = time;
         this.loop = new Loop("rollout", this::poll, time);
-        this.planner = new RolloutPlanner(store, registry, observer, stopGates, hookRunner.hooks(), authorizer, time);
+        this.planner = new RolloutPlanner(
+                store, registry, observer, stopGates, hookRunner.hooks(), authorizer, hostChecks, time);
         this.worker = new RolloutWorker(
                 store,
                 registry,
@@ -103,12 +111,14 @@ public final class Rollouts implements AutoCloseable {
                 localEtcd,
                 coordination,
                 authorizer,
+                upgradeSteps,
                 verifyTimeout,
                 hookRunner.timeout(),
                 time,
                 gateTimeout,
                 loop::wake);
         store.addListener(loop::wake);
+        hostChecks.addListener(loop::wake);
     }
 
     public void start() {
@@ -116,7 +126,7 @@ public final class Rollouts implements AutoCloseable {
     }
 
     /**
-     * Starts a rollout, which the agents then run on their own. A dry run writes nothing and returns the planned order
+     * Starts a rollout, which the agents then run on their own. A dry run starts nothing and returns the planned order
      * and the results of all gates.
      */
     public RolloutView submit(RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
@@ -207,7 +217,15 @@ public final class Rollouts implements AutoCloseable {
 
     private RolloutView onChanged(Rollout rollout) {
         loop.wake();
-        return rollout.view(store.leader());
+        return toView(rollout, store.leader());
+    }
+
+    private RolloutView toView(Rollout rollout, Optional<MemberId> leader) {
+        RolloutView view = rollout.view(leader);
+        UpgradeView upgrade = view.upgrade();
+        return upgrade != null && view.state() == RolloutState.PAUSED && authorizer.isAuthentic(rollout)
+                ? upgradeSteps.withRollbackSteps(view, upgrade)
+                : view;
     }
 
     /** Returns the latest rollout as of the last poll, or empty if there is none or it cannot be parsed. */
@@ -242,7 +260,7 @@ public final class Rollouts implements AutoCloseable {
         return store.current()
                 .filter(rollout ->
                         local.isEmpty() || rollout.belongsTo(local.get().cluster()))
-                .map(rollout -> rollout.view(store.leader()));
+                .map(rollout -> toView(rollout, store.leader()));
     }
 
     /** Returns the time since the last poll started, which the watchdog uses to detect a stuck thread. */
@@ -292,6 +310,7 @@ public final class Rollouts implements AutoCloseable {
 
     private Duration poll() {
         Optional<LocalNode> local = node.get();
+        local.ifPresent(localNode -> hostChecks.respond(localNode.member()));
         try {
             Optional<Rollout> rollout = store.currentCached();
             // Use the cached value only if the rollout is idle. A stale value would also suspend a valid authorization.
@@ -346,7 +365,7 @@ public final class Rollouts implements AutoCloseable {
         Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
         // Log each change on every node, so that the history is available everywhere.
         statusLog.info("The rollout in etcd claims: {}", rollout.view().message());
-        subscribers.publish(rollout.view(leader));
+        subscribers.publish(toView(rollout, leader));
         if (local.isPresent()) {
             worker.advance(rollout, local.get().member(), leader);
         }

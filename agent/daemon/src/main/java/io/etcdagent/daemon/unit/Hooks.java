@@ -49,6 +49,13 @@ public interface Hooks {
     }
 
     /**
+     * Sets the argument of the hooks that are started from now on.
+     *
+     * @param version the etcd release to install, or empty for no argument
+     */
+    default void setTargetVersion(Optional<String> version) throws UnitException {}
+
+    /**
      * Starts a hook without waiting for it.
      *
      * @throws UnitException if there is a {@link #blocker}, a hook is already running, or the start fails

@@ -1,11 +1,15 @@
 package io.etcdagent.daemon.unit;
 
+import io.etcdagent.daemon.unit.Hooks.HookResult;
+import io.etcdagent.daemon.unit.Hooks.RunningHook;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.Journalctl;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -26,6 +30,9 @@ public final class SystemdHooks implements Hooks {
     private static final String REBOOT_HOOK_HINT =
             ". To allow the agent to reboot this host, run as root: install -m 0755"
                     + " /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/";
+
+    /** systemctl cannot pass an argument to a unit, so etcd-agent-hook@.service reads it from this file. */
+    private static final Path TARGET_VERSION_FILE = Path.of("/run/etcd-agent/target-version");
 
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
 
@@ -129,6 +136,19 @@ public final class SystemdHooks implements Hooks {
     private boolean isEtcdEnabled() throws SystemdException {
         return "enabled"
                 .equals(systemctl.show(etcdUnit, List.of("UnitFileState")).get("UnitFileState"));
+    }
+
+    @Override
+    public void setTargetVersion(Optional<String> version) throws UnitException {
+        try {
+            if (version.isPresent()) {
+                Files.writeString(TARGET_VERSION_FILE, version.get() + "\n");
+            } else if (Files.exists(TARGET_VERSION_FILE)) {
+                Files.delete(TARGET_VERSION_FILE);
+            }
+        } catch (IOException e) {
+            throw new UnitException("cannot update " + TARGET_VERSION_FILE + ": " + e, e);
+        }
     }
 
     @Override

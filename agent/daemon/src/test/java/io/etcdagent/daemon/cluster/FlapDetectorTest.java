@@ -42,7 +42,8 @@ class FlapDetectorTest {
                                     9,
                                     0,
                                     0,
-                                    List.of()));
+                                    List.of(),
+                                    false));
                 }
             }
             nanos += Duration.ofSeconds(1).toNanos();

@@ -107,6 +107,7 @@ class HealthReporterTest {
                 degraded(
                         threeMembers().version(3, "3.5.9"),
                         "Members run different etcd versions: 3.4.23 on " + M1 + ", " + M2 + "; 3.5.9 on " + M3 + "."),
+                degraded(threeMembers().downgradeEnabled(2), "A downgrade is enabled"),
                 degraded(threeMembers().inCluster(3, OTHER_CLUSTER), M3 + " belongs to another cluster (bad)."),
                 degraded(
                         threeMembers().reportsMemberId(3, id(1)),
@@ -275,8 +276,8 @@ class HealthReporterTest {
 
     @Test
     void report_additionalReasons_degradeButNeverImproveVerdicts() {
-        AdditionalReasons additional =
-                new AdditionalReasons(Optional.of("m2 is stopped for maintenance."), List.of("The disk is full."));
+        AdditionalReasons additional = new AdditionalReasons(
+                Optional.of("m2 is stopped for maintenance."), List.of("The disk is full."), false);
         HealthReport degraded = reporter.report(threeMembers().observation(), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(

@@ -126,7 +126,7 @@ final class RolloutAuthorizerTest {
             "reason":"upgrade"    | "reason":"other"
             "settleMillis":2000   | "settleMillis":0
             "failureBudget":0     | "failureBudget":2
-            "failureBudget":0     | "failureBudget":0,"ifVersionOlderThan":"3.5.0"
+            "failureBudget":0     | "failureBudget":0,"upgrade":{"targetVersion":"3.6.1","previousVersion":"3.5.1"}
             "failureBudget":0     | "failureBudget":0,"window":"02:00-03:00"
             "clusterId":"cdf8"    | "clusterId":"cdf8","window":"02:00-03:00"
             "id":"22"             | "id":"66"
@@ -139,6 +139,28 @@ final class RolloutAuthorizerTest {
 
         assertFalse(isAccepted(modified));
         assertThrows(RequestRefusedException.class, () -> initiator.authorizeResume(modified));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3.6.17, 3.6.1", "3.5.32, 3.5.0"})
+    void modifiedVersionOfUpgrade_isRejected(String version, String replacement) throws Exception {
+        Rollout upgrade = initiator.authorizeStart(RolloutFixture.upgrade("r2", "3.5.32", "3.6.17"));
+        assertTrue(isAccepted(upgrade));
+        assertTrue(host.isAuthentic(upgrade));
+
+        Rollout modified = replaceInJson(upgrade, version, replacement);
+
+        assertFalse(isAccepted(modified));
+        assertFalse(host.isAuthentic(modified));
+    }
+
+    @Test
+    void isAuthentic_onlyUntilRolloutHasEnded() {
+        host.observe(Optional.of(withState(rollout, RolloutState.PAUSED)));
+        assertTrue(host.isAuthentic(rollout));
+
+        host.observe(Optional.of(withState(rollout, RolloutState.ABORTED)));
+        assertFalse(host.isAuthentic(rollout));
     }
 
     @ParameterizedTest

@@ -6,6 +6,7 @@ import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -39,6 +40,15 @@ final class RolloutFixture {
                 .members(List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")))
                 .build();
         return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null, null, null);
+    }
+
+    static Rollout upgrade(String id, String previousVersion, String targetVersion) {
+        RolloutView view = RolloutView.builder(id, RolloutKind.UPGRADE, "uid 0", "2026-11-23T12:00:00Z")
+                .hook("install")
+                .upgrade(new UpgradeView(targetVersion, previousVersion, null))
+                .members(List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")))
+                .build();
+        return new Rollout("cdf8", view, List.of(), null, null, null, null);
     }
 
     static Rollout withWindow(String window, Rollout rollout) {

@@ -18,11 +18,11 @@ final class RolloutPlannerTest {
     /** m1 is the leader, and m2 has already been upgraded. */
     private final ClusterFixture cluster = ClusterFixture.of(3).learner(4).version(2, "3.5.16");
 
-    private List<RolloutMemberView> plan(@Nullable List<String> members, @Nullable String olderThan)
+    private List<RolloutMemberView> plan(@Nullable List<String> members, @Nullable String target)
             throws RequestRefusedException {
         RolloutRequest request = RolloutRequest.defaults()
                 .withMembers(members)
-                .withIfVersionOlderThan(olderThan)
+                .withTargetVersion(target)
                 .withDryRun(true);
         return RolloutPlanner.planMembers(request, cluster.cluster(), RolloutFixture.NOW);
     }
@@ -74,15 +74,13 @@ final class RolloutPlannerTest {
     }
 
     @Test
-    void planMembers_versionNotOlder_skipsMember() throws RequestRefusedException {
-        List<RolloutMemberView> plan = plan(null, "3.5");
+    void planMembers_runsTargetVersion_skipsMember() throws RequestRefusedException {
+        List<RolloutMemberView> plan = plan(null, "3.5.16");
 
         assertEquals(
                 List.of(RolloutMemberState.SKIPPED, RolloutMemberState.PENDING, RolloutMemberState.PENDING),
                 plan.stream().map(RolloutMemberView::state).toList());
-        assertEquals(
-                "Already runs etcd 3.5.16, which is not older than 3.5.0.",
-                plan.get(0).message());
+        assertEquals(RolloutMemberState.PENDING, plan(null, "3.5.15").get(0).state(), "a newer release");
     }
 
     @Test

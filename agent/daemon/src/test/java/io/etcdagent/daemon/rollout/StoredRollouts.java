@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.UpgradeBackup;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
@@ -43,5 +44,11 @@ public final class StoredRollouts {
                 }
             }
         });
+    }
+
+    /** Returns a valid upgrade. */
+    public static String upgradeSample(String id) {
+        return VersionedJson.write(
+                RolloutFixture.upgrade(id, "3.5.32", "3.6.17").withBackup(new UpgradeBackup("m1", "/backups/etcd.db")));
     }
 }

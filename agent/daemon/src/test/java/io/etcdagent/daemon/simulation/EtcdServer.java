@@ -71,7 +71,8 @@ record EtcdServer(EtcdNode node, Scheduler scheduler, Raft raft) {
                 index,
                 data.dbSize(),
                 data.dbSizeInUse(),
-                errors.toList());
+                errors.toList(),
+                false);
     }
 
     // Keys

@@ -11,7 +11,6 @@ import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.simulation.EtcdFiles.EtcdFile;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.filesystem.Volume;
-import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
@@ -60,6 +59,7 @@ final class SimulatedHost {
     private final SimulatedOperationStore checkpoints;
     private final SimulatedUnit unit;
     private final SimulatedRebootHook rebootHook;
+    private final SimulatedHooks hooks;
     private final SimulatedPrograms programs;
     private final SimulatedSockets sockets;
 
@@ -99,6 +99,7 @@ final class SimulatedHost {
         checkpoints = new SimulatedOperationStore(scheduler, disk);
         unit = new SimulatedUnit(scheduler, etcd.node(name), disk, settings, this::checkStart);
         rebootHook = new SimulatedRebootHook(scheduler, unit::isStopped, this::reboot);
+        hooks = new SimulatedHooks(scheduler, rebootHook, this::installVersion);
         programs = new SimulatedPrograms(scheduler, etcd, name, disk, unit::settings);
         sockets = new SimulatedSockets(scheduler, etcd, name);
         process = scheduler.newProcess(name);
@@ -145,8 +146,8 @@ final class SimulatedHost {
         return checkpoints;
     }
 
-    Hooks hooks() {
-        return rebootHook;
+    SimulatedHooks hooks() {
+        return hooks;
     }
 
     SimulatedPrograms programs() {

@@ -1,13 +1,15 @@
 package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.unit.Hooks.HookResult;
+import io.etcdagent.daemon.unit.Hooks.RunningHook;
 import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 
-/** The only hook of a simulated host, which reboots the host after a short delay. */
+/** The hook that reboots a simulated host after a short delay. */
 final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
 
     private final Scheduler scheduler;

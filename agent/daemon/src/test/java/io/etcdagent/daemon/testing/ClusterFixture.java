@@ -62,6 +62,7 @@ public final class ClusterFixture {
         private long dbSize = 20480;
         private long dbSizeInUse = 20480;
         private List<String> errors = List.of();
+        private boolean downgradeEnabled;
         private boolean unreachable;
         private Liveness liveness = Liveness.DEAD;
         private Optional<TlsFailure> tlsFailure = Optional.empty();
@@ -81,7 +82,18 @@ public final class ClusterFixture {
                         member, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
             }
             MemberStatus status = new MemberStatus(
-                    cluster, reportedId, version, leader, learner, 7, committed, applied, dbSize, dbSizeInUse, errors);
+                    cluster,
+                    reportedId,
+                    version,
+                    leader,
+                    learner,
+                    7,
+                    committed,
+                    applied,
+                    dbSize,
+                    dbSizeInUse,
+                    errors,
+                    downgradeEnabled);
             return new MemberObservation(
                     member,
                     Optional.of(member.clientUrls().get(0)),
@@ -217,6 +229,10 @@ public final class ClusterFixture {
 
     public ClusterFixture reportsMemberId(int number, MemberId memberId) {
         return updateMember(number, member -> member.reportedId = memberId);
+    }
+
+    public ClusterFixture downgradeEnabled(int number) {
+        return updateMember(number, state -> state.downgradeEnabled = true);
     }
 
     public ClusterFixture version(int number, String version) {

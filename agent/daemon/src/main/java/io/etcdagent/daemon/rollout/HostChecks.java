@@ -1,0 +1,264 @@
+package io.etcdagent.daemon.rollout;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.coordination.AgentRegistry;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.FieldRules;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.coordination.SharedState;
+import io.etcdagent.daemon.coordination.ValueFormat;
+import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.KeyValue;
+import io.etcdagent.daemon.etcd.LeaseId;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.PreflightGate;
+import io.etcdagent.daemon.operation.ClusterObserver;
+import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.preflight.UpgradeCheck;
+import io.etcdagent.daemon.rollout.ClusterKey.UnusableKeyException;
+import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.time.Poller;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Has every agent check its own host before an upgrade. The planning agent writes a request to etcd, and each other
+ * agent writes its result.
+ *
+ * <p>Both are authenticated with the cluster key, because a result contains advice that operators follow. A result names
+ * its member and the random ID of its request, so it cannot be replayed.
+ */
+public final class HostChecks {
+
+    /** A request or a result in JSON, with the hexadecimal HMAC of that text. */
+    @Json
+    public record SignedValue(String json, String mac) {}
+
+    /** Asks the agents whether their hosts are ready for an upgrade. */
+    @Json
+    public record CheckRequest(String id, String targetVersion, String hook) {}
+
+    /** The findings on one host. */
+    @Json
+    public record CheckResult(String requestId, String memberId, List<GateView> failedGates) {}
+
+    public static final ValueFormat<SignedValue> FORMAT = ValueFormat.lenient(
+            SignedValue.class, (value, name) -> FieldRules.require("mac", FieldRules.isId(value.mac())));
+
+    private static final Logger log = LoggerFactory.getLogger(HostChecks.class);
+
+    /** Longer than a check may take, and shorter than the time that clients allow for the request. */
+    private static final Duration RESULT_TIMEOUT = Duration.ofSeconds(30);
+
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
+
+    /** Keeps a result within the size limit of a value. The remaining findings appear once these are fixed. */
+    private static final int MAX_FINDINGS = 30;
+
+    private final SharedState etcd;
+    private final Keys keys;
+    private final Duration callTimeout;
+    private final AgentRegistry registry;
+    private final ClusterKey.Source keySource;
+    private final LocalEtcd localEtcd;
+    private final ClusterObserver observer;
+    private final Hooks hooks;
+    private final UpgradeCheck upgradeCheck;
+    private final Time time;
+
+    /** The requests that this agent has sent or handled. A replayed request must not make it read the WAL again. */
+    private final Set<String> handledRequests = ConcurrentHashMap.newKeySet();
+
+    private final AtomicBoolean requestChanged = new AtomicBoolean();
+
+    public HostChecks(
+            SharedState etcd,
+            Keys keys,
+            Duration callTimeout,
+            AgentRegistry registry,
+            ClusterKey.Source keySource,
+            LocalEtcd localEtcd,
+            ClusterObserver observer,
+            Hooks hooks,
+            UpgradeCheck upgradeCheck,
+            Time time) {
+        this.etcd = etcd;
+        this.keys = keys;
+        this.callTimeout = callTimeout;
+        this.registry = registry;
+        this.keySource = keySource;
+        this.localEtcd = localEtcd;
+        this.observer = observer;
+        this.hooks = hooks;
+        this.upgradeCheck = upgradeCheck;
+        this.time = time;
+    }
+
+    /** Registers a listener that is called, on any thread, whenever {@link #respond} may have work to do. */
+    void addListener(Runnable listener) {
+        etcd.addListener(keys.hostCheckRequest(), () -> {
+            requestChanged.set(true);
+            listener.run();
+        });
+    }
+
+    /**
+     * Checks the hosts of the given members, and blocks until all have responded or the timeout expires.
+     *
+     * @return a failed gate for each distinct finding, or a single passed gate
+     */
+    List<GateView> checkAll(List<RolloutMemberView> members, EtcdVersion target, String hook, ClusterView cluster) {
+        CheckRequest request = new CheckRequest(time.randomUuid().toString(), target.toString(), hook);
+        handledRequests.add(request.id());
+        Map<String, List<GateView>> results = new HashMap<>();
+        try {
+            ClusterKey key = keySource.read();
+            Deadline deadline = time.after(RESULT_TIMEOUT);
+            write(keys.hostCheckRequest(), request, key);
+            // The planner has already checked the local hook and preflight.
+            cluster.localId()
+                    .filter(id ->
+                            members.stream().anyMatch(member -> member.id().equals(id.hex())))
+                    .ifPresent(id -> results.put(id.hex(), upgradeCheck.check(target, cluster)));
+            Poller.of(time, POLL_INTERVAL).await(deadline, () -> collectResults(request, members, key, results));
+        } catch (UnusableKeyException | EtcdException e) {
+            return List.of(GateView.fail(GateId.EVERY_HOST_CHECKED, "Cannot check the hosts: " + e.getMessage()));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        return merge(members, results);
+    }
+
+    /** Adds the new results, and returns whether all members have one. */
+    private boolean collectResults(
+            CheckRequest request, List<RolloutMemberView> members, ClusterKey key, Map<String, List<GateView>> results)
+            throws EtcdException {
+        for (KeyValue entry : etcd.list(keys.hostChecks(), callTimeout)) {
+            read(entry, CheckResult.class, key)
+                    .filter(result -> result.requestId().equals(request.id()))
+                    .ifPresent(result -> results.put(result.memberId(), result.failedGates()));
+        }
+        return members.stream().allMatch(member -> results.containsKey(member.id()));
+    }
+
+    /** Lists each finding once, with the members on whose hosts it was made. */
+    private static List<GateView> merge(List<RolloutMemberView> members, Map<String, List<GateView>> results) {
+        GateView noResult = GateView.fail(
+                        GateId.EVERY_HOST_CHECKED,
+                        "The agent did not respond within " + RESULT_TIMEOUT.toSeconds() + " s.")
+                .withRemedy("Make sure that it is up to date and that nobody else is planning an upgrade, then retry.");
+        Map<GateView, List<String>> namesByFinding = new LinkedHashMap<>();
+        for (RolloutMemberView member : members) {
+            for (GateView finding : results.getOrDefault(member.id(), List.of(noResult))) {
+                namesByFinding
+                        .computeIfAbsent(finding, ignored -> new ArrayList<>())
+                        .add(NextStep.sanitizeName(member.name()));
+            }
+        }
+        if (namesByFinding.isEmpty()) {
+            return List.of(GateView.pass(
+                    GateId.EVERY_HOST_CHECKED, "The hook, settings and data of every host are ready for the upgrade."));
+        }
+        return namesByFinding.entrySet().stream()
+                .map(entry -> onHosts(entry.getKey(), entry.getValue()))
+                .toList();
+    }
+
+    private static GateView onHosts(GateView finding, List<String> names) {
+        // The steps of the preflight apply to its own host.
+        List<NextStep> steps = finding.next().stream()
+                .map(step -> finding.is(GateId.PREFLIGHT) && step.target() == null ? step.on(names) : step)
+                .toList();
+        return new GateView(
+                finding.name(),
+                true,
+                false,
+                String.join(", ", names) + ": " + finding.evidence(),
+                finding.remedy(),
+                steps,
+                false,
+                null,
+                null);
+    }
+
+    /** Checks this host if there is a new request, and writes the result. */
+    void respond(MemberId member) {
+        if (!requestChanged.getAndSet(false)) {
+            return;
+        }
+        try {
+            Optional<KeyValue> entry = etcd.get(keys.hostCheckRequest(), callTimeout);
+            if (entry.isEmpty()) {
+                return;
+            }
+            ClusterKey key = keySource.read();
+            CheckRequest request = read(entry.get(), CheckRequest.class, key).orElse(null);
+            if (request != null && handledRequests.add(request.id())) {
+                write(
+                        keys.hostCheckResult(member),
+                        new CheckResult(request.id(), member.hex(), checkLocalHost(request)),
+                        key);
+            }
+        } catch (EtcdException e) {
+            requestChanged.set(true);
+            log.debug("Cannot respond to a host check: {}", e.getMessage());
+        } catch (UnusableKeyException e) {
+            log.debug("Cannot authenticate a host check: {}", e.getMessage());
+        }
+    }
+
+    private List<GateView> checkLocalHost(CheckRequest request) {
+        List<GateView> gates = new ArrayList<>();
+        gates.add(RolloutPlanner.checkHookRunnable(hooks, request.hook()));
+        gates.add(PreflightGate.checkRestart(localEtcd.runPreflight()));
+        gates.addAll(upgradeCheck.check(
+                EtcdVersion.parse(request.targetVersion()).orElseThrow(), observer.observeCluster()));
+        return Gate.failed(gates).stream().limit(MAX_FINDINGS).toList();
+    }
+
+    /** Writes a value that expires with this agent. */
+    private void write(String etcdKey, Record value, ClusterKey key) throws EtcdException {
+        LeaseId lease = registry.lease()
+                .orElseThrow(() -> new EtcdException(EtcdException.Kind.NOT_FOUND, "this agent is not registered yet"));
+        String json = VersionedJson.write(value);
+        String signed = VersionedJson.write(new SignedValue(json, key.mac(signedContent(etcdKey, json))));
+        etcd.commit(Transaction.begin().put(etcdKey, signed, lease), callTimeout);
+    }
+
+    /** Returns the value if it is authentic and has the given type. */
+    private static <T extends Record> Optional<T> read(KeyValue entry, Class<T> type, ClusterKey key) {
+        try {
+            SignedValue value = FORMAT.read(entry);
+            return key.verify(signedContent(entry.key(), value.json()), value.mac())
+                    ? Optional.of(VersionedJson.read(value.json(), type, entry.key()))
+                    : Optional.empty();
+        } catch (CoordinationException.UnsupportedFormatException e) {
+            return Optional.empty();
+        }
+    }
+
+    private static String signedContent(String etcdKey, String json) {
+        return "host check v1 " + etcdKey + " " + json;
+    }
+}
