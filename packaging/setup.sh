@@ -134,14 +134,14 @@ etcd_version() {
     "$1/etcd" --version 2>/dev/null | sed -n 's/^etcd Version: //p'
 }
 
-# etcd_directory MINOR: prints a directory with etcd and etcdctl of that version (3.4, 3.5). Prefers the installed
-# version, and otherwise fetches it into the cache.
+# etcd_directory MINOR: prints a directory with etcd and etcdctl of that version (3.4, 3.5, 3.5.37). Prefers the
+# installed version, and otherwise fetches it into the cache.
 etcd_directory() {
     local minor=$1 installed directory
     installed=$(dirname "$(command -v etcd || printf /usr/bin/etcd)")
     for directory in "$installed" "$cache/etcd-$minor/usr/bin"; do
         case $(etcd_version "$directory") in
-            "$minor".*)
+            "$minor" | "$minor".*)
                 printf '%s\n' "$directory"
                 return
                 ;;
@@ -188,7 +188,7 @@ fetch_etcd() {
 build_etcd() (
     # Pinned, because the latest release is not always fully available from the module proxy.
     local minor=$1 version work
-    case $minor in 3.6) version=v3.6.17 ;; 3.7) version=v3.7.4 ;; *) return 1 ;; esac
+    case $minor in 3.5.37) version=v3.5.37 ;; 3.6) version=v3.6.17 ;; 3.7) version=v3.7.4 ;; *) return 1 ;; esac
     has_command go || return 1
     log "Building etcd $minor from source"
     work=$(mktemp -d "$cache/fetch.XXXXXX")

@@ -17,8 +17,9 @@ the native binary has to be rebuilt.
 
   --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
-               unit layout, the guard, power cuts, membership changes, a large database and privilege boundaries; regression tests
-               for issues reported by operators; concurrent and interrupted quickstarts. Takes more than an hour.
+               unit layout, the guard, power cuts, membership changes, upgrades, a large database and privilege
+               boundaries; regression tests for issues reported by operators; concurrent and interrupted quickstarts.
+               Takes more than an hour.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. All jobs except "tests",
                "all-tests" and "lint" use the output of the jobs "build" and "packages", so rerun those first
                after a change. Arguments select part of a job, for example:
@@ -47,6 +48,7 @@ always  java   build           12  -
 always  hosts  fetch           15  -
 short   java   tests           22  build,fetch
 all     java   all-tests       95  build,fetch
+all     java   readers-3.7      8  build,fetch
 all     extra  tests-etcd-3.4  60  build,fetch
 always  hosts  packages        35  build
 short   hosts  debian          10  root,packages,fetch
@@ -61,10 +63,11 @@ all     any    security        10  root,packages,fetch
 all     any    large-database  18  root,packages,fetch
 all     any    membership-3.4  13  root,packages,fetch
 all     any    membership-3.7  13  root,packages,fetch
+all     any    upgrade         30  root,packages,fetch
 all     any    regressions     12  root,packages,fetch
 all     any    five-hosts      13  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
-all     any    etcd-3.7         9  root,packages,fetch
+all     any    etcd-3.7        11  root,packages,fetch
 short   hosts  quickstart       4  build,fetch
 all     any    all-quickstart  12  build,fetch
 always  hosts  lint             5  -
@@ -115,6 +118,12 @@ job_faults() {
         -Dmaven.compiler.useIncrementalCompilation=false && grep -q '^fault matrix (all' "$tree/agent/daemon/target/fault-matrix.txt"
 }
 
+# Reads the keys and the files of etcd 3.7.
+job_readers-3.7() {
+    etcd_directory 3.7 || return "$exit_skipped"
+    run_tests 3.7 -DexcludedGroups=none -Dtest=MvccStoreIT,WalReaderIT,DataReaderIT -pl agent/daemon -am
+}
+
 # Uses the latest installed JDK, to cover newer Java versions.
 job_tests-etcd-3.4() {
     local latest
@@ -146,13 +155,17 @@ job_five-hosts() {
     run_host_tests_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
 }
 job_etcd-3.3() { run_host_tests_with 3.3 rolling_restart_under_load; }
-job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load; }
+job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load backup_rehearsal_and_corruption; }
 job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
 job_power-cuts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
 job_large-database() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.5 --suite large_database "$@"; }
 job_guard() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 --suite guard "$@"; }
 job_guard-five() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1100} run_host_tests --etcd 3.5 --hosts 5 guard_serializes_restarts; }
 job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
+job_upgrade() {
+    etcd_directory 3.5.37 && etcd_directory 3.6 && etcd_directory 3.7 || return "$exit_skipped"
+    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 --suite upgrade "$@"
+}
 job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
 job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }
 

@@ -31,6 +31,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/large_database.sh"
 # shellcheck source=packaging/tests/hosts/guard.sh
 . "$lib_directory/guard.sh"
+# shellcheck source=packaging/tests/hosts/upgrade.sh
+. "$lib_directory/upgrade.sh"
 
 # setup_cluster VERSION LAYOUT COUNT: starts the hosts with etcd but without the agent. Exits on failure. Sets
 # variables that the scenarios use.

@@ -19,7 +19,7 @@ By default, runs the short scenarios in scenarios.sh (about 5 minutes). With the
 layout-dependent scenarios, even with --all (about 3 minutes). The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
-  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard or
+  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade or
                    large_database; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
@@ -45,6 +45,7 @@ all_scenarios() {
     scenarios_in large_database.sh
     scenarios_in guard.sh
     scenarios_in membership.sh
+    scenarios_in upgrade.sh
     scenarios_in scenarios.sh | tail -n 1
 }
 
@@ -137,7 +138,7 @@ main() {
             *) declare -F "scenario_$1" >/dev/null || die "unknown scenario $1; see --list"; names+=("$1"); shift ;;
         esac
     done
-    [[ $count = [13-5] && $layout = @(debian|kubespray) && $suite = ?(layouts|membership|power_cuts|security|large_database|guard) ]] || { usage >&2; exit 2; }
+    [[ $count = [13-5] && $layout = @(debian|kubespray) && $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     setup_cluster "$version" "$layout" "$count"
