@@ -351,9 +351,12 @@ public record ClusterView(
     }
 
     public Optional<MemberObservation> observation(MemberId id) {
-        return observations.stream()
-                .filter(observation -> observation.member().id().equals(id))
-                .findFirst();
+        for (MemberObservation observation : observations) {
+            if (observation.member().id().equals(id)) {
+                return Optional.of(observation);
+            }
+        }
+        return Optional.empty();
     }
 
     /** Returns the member's liveness, which is unknown if the member was not probed. */

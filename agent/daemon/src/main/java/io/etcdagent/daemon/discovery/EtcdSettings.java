@@ -19,6 +19,8 @@ import org.jspecify.annotations.Nullable;
 /** etcd's settings by flag name, each with its source. An empty value counts as unset, so etcd's default applies. */
 public final class EtcdSettings {
 
+    private static final Pattern TRAILING_SLASHES = Pattern.compile("/+$");
+
     /** The defaults of etcd 3.4 to 3.6 (embed/config.go). */
     private static final Map<String, String> DEFAULTS = Map.of(
             "name", "default",
@@ -222,7 +224,7 @@ public final class EtcdSettings {
     /** Parses an HTTP or HTTPS URL with a host and a port. Returns empty for anything else. */
     public static Optional<URI> parseUrl(String text) {
         try {
-            URI url = new URI(text.replaceFirst("/+$", ""));
+            URI url = new URI(TRAILING_SLASHES.matcher(text).replaceFirst(""));
             boolean http = "http".equals(url.getScheme()) || "https".equals(url.getScheme());
             return http && UrlHost.port(url) >= 0 ? Optional.of(url) : Optional.empty();
         } catch (URISyntaxException e) {

@@ -14,7 +14,12 @@ public record MemberList(ClusterId clusterId, List<Member> members) {
     }
 
     public Optional<Member> find(MemberId id) {
-        return members.stream().filter(member -> member.id().equals(id)).findFirst();
+        for (Member member : members) {
+            if (member.id().equals(id)) {
+                return Optional.of(member);
+            }
+        }
+        return Optional.empty();
     }
 
     /** Returns the members with the given name or hexadecimal ID. etcd does not require names to be unique. */

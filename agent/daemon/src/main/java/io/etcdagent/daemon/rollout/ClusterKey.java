@@ -72,9 +72,11 @@ public final class ClusterKey {
     }
 
     private final SecretKeySpec secret;
+    private final String id;
 
     public ClusterKey(String secret) {
         this.secret = new SecretKeySpec(secret.getBytes(StandardCharsets.ISO_8859_1), ALGORITHM);
+        this.id = mac("key ID").substring(0, ID_LENGTH);
     }
 
     /** Reads a key file, ignoring leading and trailing whitespace. */
@@ -132,7 +134,7 @@ public final class ClusterKey {
 
     /** Returns a public fingerprint, with which agents compare their keys. */
     public String id() {
-        return mac("key ID").substring(0, ID_LENGTH);
+        return id;
     }
 
     /** Returns whether {@code mac} is the HMAC of the message. The comparison takes constant time. */
