@@ -1,11 +1,9 @@
 package io.etcdagent.daemon.simulation;
 
-import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Comparator;
 import java.util.Deque;
 import java.util.List;
 import java.util.Locale;
@@ -13,8 +11,6 @@ import java.util.Objects;
 import java.util.PriorityQueue;
 import java.util.Random;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
@@ -52,10 +48,32 @@ final class Scheduler {
             this.seed = seed;
         }
 
+        /** Returns whether a thread of the run is still blocked or busy, and so can affect later runs. */
+        boolean isStuck() {
+            return getCause() instanceof StuckThreadException;
+        }
+
         /** Returns the message, which is never null. */
         @Override
         public String getMessage() {
             return Objects.requireNonNull(super.getMessage());
+        }
+    }
+
+    /**
+     * A condition that the scheduler reads without a virtual call. Most threads wait for one, and all conditions are
+     * evaluated at every step.
+     */
+    static final class Flag implements BooleanSupplier {
+        private boolean value;
+
+        void set(boolean newValue) {
+            value = newValue;
+        }
+
+        @Override
+        public boolean getAsBoolean() {
+            return value;
         }
     }
 
@@ -65,6 +83,14 @@ final class Scheduler {
 
         private ProcessCrashedError() {
             super("this process has crashed", null, false, false);
+        }
+    }
+
+    private static final class StuckThreadException extends Exception {
+        private static final long serialVersionUID = 1;
+
+        private StuckThreadException() {
+            super("stack trace of the stuck thread");
         }
     }
 
@@ -95,12 +121,9 @@ final class Scheduler {
     /** Measured in real time. A step that takes this long is assumed to be blocked outside the simulation. */
     private static final long STUCK_TIMEOUT_SECONDS = 20;
 
-    /** Reused across runs, because starting a thread costs more than its work in a run. */
-    private static final ExecutorService THREADS = Executors.newCachedThreadPool(task -> {
-        Thread thread = new Thread(task, "simulated");
-        thread.setDaemon(true);
-        return thread;
-    });
+    private static final SimulatedThreads THREADS = SimulatedThreads.create();
+
+    private static final Flag NEVER = new Flag();
 
     private static final ThreadLocal<@Nullable Scheduler> CURRENT = new ThreadLocal<>();
 
@@ -124,7 +147,14 @@ final class Scheduler {
         }
     }
 
-    private record Event(long atNanos, long sequence, Runnable action) {}
+    private record Event(long atNanos, long sequence, Runnable action) implements Comparable<Event> {
+        @Override
+        public int compareTo(Event other) {
+            return atNanos != other.atNanos
+                    ? Long.compare(atNanos, other.atNanos)
+                    : Long.compare(sequence, other.sequence);
+        }
+    }
 
     private record Invariant(String name, BooleanSupplier condition) {}
 
@@ -148,8 +178,7 @@ final class Scheduler {
     private final AtomicInteger steps = new AtomicInteger();
     private final List<Task> tasks = new ArrayList<>();
     private final List<Task> runnableTasks = new ArrayList<>();
-    private final PriorityQueue<Event> events =
-            new PriorityQueue<>(Comparator.comparingLong(Event::atNanos).thenComparingLong(Event::sequence));
+    private final PriorityQueue<Event> events = new PriorityQueue<>();
     private final List<Invariant> invariants = new ArrayList<>();
     private final Deque<Step> trace = new ArrayDeque<>();
 
@@ -260,6 +289,11 @@ final class Scheduler {
         return now;
     }
 
+    /** Returns the number of steps that all threads have taken. */
+    int steps() {
+        return steps.get();
+    }
+
     /** Returns the seeded generator, which must be the only source of randomness in a simulation. */
     Random random() {
         return random;
@@ -320,7 +354,7 @@ final class Scheduler {
 
     /** Yields occasionally, but never while the current thread holds a monitor that other threads may need. */
     void maybeYield() {
-        if (random.nextInt(CALLS_PER_YIELD) == 0 && !holdsMonitor()) {
+        if (random.nextInt(CALLS_PER_YIELD) == 0 && !THREADS.holdsMonitor()) {
             yieldToOthers("yield");
         }
     }
@@ -331,7 +365,7 @@ final class Scheduler {
     }
 
     void sleep(Duration duration, Object... description) {
-        waitUntil(() -> false, duration, description);
+        waitUntil(NEVER, duration, description);
     }
 
     /**
@@ -446,24 +480,14 @@ final class Scheduler {
         stopped = true;
     }
 
-    /** Returns whether the current thread holds a monitor. This is expensive, because it requires a JVM safepoint. */
-    private static boolean holdsMonitor() {
-        long[] threadIds = {Thread.currentThread().getId()};
-        return ManagementFactory.getThreadMXBean()
-                        .getThreadInfo(threadIds, true, false)[0]
-                        .getLockedMonitors()
-                        .length
-                > 0;
-    }
-
     /** Called by the test thread, which is not part of the simulation. */
     private SimulationFailure stuckFailure() {
         Task task = running;
         Thread thread = task == null ? null : task.thread;
+        StuckThreadException location = new StuckThreadException();
         if (task == null || thread == null) {
-            return new SimulationFailure(seed, ": no thread could be started", null);
+            return new SimulationFailure(seed, ": no thread could be started", location);
         }
-        IllegalStateException location = new IllegalStateException("stack trace of the stuck thread");
         location.setStackTrace(thread.getStackTrace());
         return new SimulationFailure(
                 seed,
@@ -508,7 +532,9 @@ final class Scheduler {
         }
 
         private boolean canRun() {
-            return interrupted || deadline <= now || condition.getAsBoolean();
+            return interrupted
+                    || deadline <= now
+                    || (condition instanceof Flag flag ? flag.value : condition.getAsBoolean());
         }
 
         private String describeLastStep() {
@@ -545,7 +571,7 @@ final class Scheduler {
             Thread existingThread = thread;
             running = this;
             if (existingThread == null) {
-                THREADS.execute(this);
+                THREADS.executor().execute(this);
             } else {
                 LockSupport.unpark(existingThread);
             }

@@ -24,6 +24,8 @@ final class SimulatedAgent {
 
     static final Keys KEYS = new Keys("/etcd-agent");
 
+    private static final ClusterKey CLUSTER_KEY = new ClusterKey("simulated");
+
     private final SimulatedHost host;
     private final SimulatedTime time;
     private final AgentServices services;
@@ -43,7 +45,7 @@ final class SimulatedAgent {
                 new NodeIdentity(host.name(), "1", unit.name(), "systemd", unit.manualCommands()),
                 unit,
                 host.hooks(),
-                () -> new ClusterKey("simulated"),
+                () -> CLUSTER_KEY,
                 platform.createPreflight(config),
                 host::bootId,
                 connections,

@@ -161,13 +161,13 @@ final class SimulatedTime implements Time {
     }
 
     private final class SimulatedSignal implements Signal {
-        private boolean raised;
+        private final Scheduler.Flag raised = new Scheduler.Flag();
         private @Nullable Thread waiter;
 
         @Override
         public void raise() {
             scheduler.currentTask();
-            raised = true;
+            raised.set(true);
             scheduler.record("raise signal");
             scheduler.maybeYield();
         }
@@ -179,8 +179,8 @@ final class SimulatedTime implements Time {
             }
             waiter = Thread.currentThread();
             try {
-                boolean wasRaised = SimulatedTime.this.await(() -> raised, timeout, "await signal");
-                raised = false;
+                boolean wasRaised = SimulatedTime.this.await(raised, timeout, "await signal");
+                raised.set(false);
                 return wasRaised;
             } finally {
                 waiter = null;
