@@ -1,16 +1,23 @@
 package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.SimulatedOperator.DeadEndException;
 import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
+import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutView;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -46,6 +53,7 @@ final class BadDay {
     private static final int MAX_EVENTS = 10;
     private static final int MAX_FILE_CHANGES = 100;
     private static final EtcdVersion INCOMPATIBLE_VERSION = new EtcdVersion(3, 7, 0);
+    private static final EtcdVersion PATCH_RELEASE = new EtcdVersion(3, 5, 21);
 
     private final Scheduler scheduler;
     private final Random random;
@@ -58,6 +66,7 @@ final class BadDay {
     private final BadDayInvariants invariants;
     private final Shell shell;
     private final Map<SimulatedHost, SimulatedHost.DiskImage> diskImages = new HashMap<>();
+    private final List<SimulatedGuard> guardedJobs = new ArrayList<>();
 
     /** The process of the operators who are active while the faults occur. */
     private final SimulatedTime terminals;
@@ -77,16 +86,47 @@ final class BadDay {
         invariants = new BadDayInvariants(scheduler, etcd, clients, inventory);
         shell = new Shell(scheduler, etcd, this::beforeCommand);
         inventory.hosts().forEach(this::setUp);
-        Stream.of(Fault.values()).forEach(fault -> statistics.declare(fault.toString()));
         statistics.record("cluster of " + initialNames.size());
         note("a cluster of " + initialNames.size() + " with Restart=" + restartPolicy);
     }
 
     static void run(Scheduler scheduler, Statistics statistics) {
-        new BadDay(scheduler, statistics).run();
+        new BadDay(scheduler, statistics).run(Optional.empty());
     }
 
-    private void run() {
+    /** Runs a schedule that begins with one of the {@link #operationNames}, and gives it time to finish. */
+    static void runStartingWith(String operation, Scheduler scheduler, Statistics statistics) {
+        new BadDay(scheduler, statistics).run(Optional.of(operation));
+    }
+
+    /** Returns statistics that list every operation and every fault, even if it never occurs. */
+    static Statistics newStatistics() {
+        Statistics statistics = new Statistics();
+        operationNames().forEach(name -> statistics.record(name, Outcome.SUCCEEDED, 0));
+        Stream.of(Fault.values()).forEach(fault -> statistics.record(fault.toString(), 0));
+        return statistics;
+    }
+
+    /** Describes the operations that never succeeded and the faults that never occurred. */
+    static List<String> findCoverageGaps(Statistics statistics) {
+        return Stream.concat(
+                        operationNames()
+                                .filter(name -> statistics.count(name, Outcome.SUCCEEDED) == 0)
+                                .map(name -> name + " never succeeded"),
+                        Stream.of(Fault.values())
+                                .filter(fault -> statistics.count(fault.toString()) == 0)
+                                .map(fault -> fault + " never occurred"))
+                .toList();
+    }
+
+    /** Returns the names of all operations and rollouts in the statistics. */
+    static Stream<String> operationNames() {
+        return Stream.concat(
+                Stream.of(OperationKind.values()).map(OperationKind::wireName),
+                Stream.of(RolloutKind.values()).map(BadDay::name));
+    }
+
+    private void run(Optional<String> firstOperation) {
         clients.start(Duration.ofSeconds(5));
         scheduler.sleep(Duration.ofSeconds(6), "await agent startup");
         inventory.hosts().forEach(host -> diskImages.put(host, host.saveDiskImage()));
@@ -94,6 +134,7 @@ final class BadDay {
             shell.run(randomHost(), "etcd-agentctl backup now");
         }
         scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(40)), "let clients write");
+        firstOperation.ifPresent(this::runUndisturbed);
         List<Fault> faults = random.nextBoolean() ? DISASTERS : WEIGHTED_FAULTS;
         for (int remaining = 2 + random.nextInt(1 + random.nextInt(MAX_EVENTS)); remaining > 0; remaining--) {
             switch (random.nextInt(8)) {
@@ -106,6 +147,18 @@ final class BadDay {
         }
         endFaults();
         repair();
+        recordRollout();
+        statistics.record("steps", scheduler.steps());
+    }
+
+    private void runUndisturbed(String operation) {
+        Stream.of(OperationKind.values())
+                .filter(kind -> kind.wireName().equals(operation))
+                .forEach(kind -> startOperation(randomHost(), kind));
+        Stream.of(RolloutKind.values())
+                .filter(kind -> name(kind).equals(operation))
+                .forEach(kind -> startRollout(randomHost(), kind));
+        scheduler.sleep(Duration.ofMinutes(3), "let the operation finish");
     }
 
     private void runForRandomTime() {
@@ -194,14 +247,24 @@ final class BadDay {
                 : command.getClass().getSimpleName();
     }
 
+    private static String name(RolloutKind kind) {
+        return "rollout " + kind.wireName();
+    }
+
     private void startRandomCommand() {
         SimulatedHost host = randomHost();
-        switch (random.nextInt(20)) {
-            case 0 -> host.startRollout(inventory.hosts(), Optional.empty());
+        switch (random.nextInt(26)) {
+            case 0, 6, 7, 8 -> startRollout(host, pick(List.of(RolloutKind.values())));
             case 1 -> randomVictim().cancel();
             case 2 -> type(host, "etcd-agentctl backup now");
             case 3 -> type(host, "etcd-agentctl unlock");
             case 4 -> type(host, "etcd-agentctl restart --reboot");
+            case 5 -> {
+                if (random.nextBoolean()) {
+                    host.installVersion(PATCH_RELEASE);
+                }
+                type(host, "etcd-agentctl restart --if-required");
+            }
             default -> startOperation(host, pick(List.of(OperationKind.values())));
         }
         if (random.nextInt(4) == 0) {
@@ -217,6 +280,7 @@ final class BadDay {
         switch (kind) {
             case RESTART, STOP, START, DEFRAGMENT, LEAVE -> type(host, "etcd-agentctl " + kind.wireName());
             case REBOOT_LOCK -> type(host, "etcd-agentctl reboot-lock acquire");
+            case GUARD -> submitGuardedJob(host, pick(List.of(Job.values())));
             case RECOVER -> typeAfter(justified, Fault.DATA_WIPED, host, host, "etcd-agentctl recover");
             case REMOVE -> typeAfter(justified, Fault.HOST_LOST, other, host, "etcd-agentctl remove " + other.name());
             case REBUILD -> typeAfter(justified, Fault.QUORUM_LOST, host, host, "etcd-agentctl rebuild");
@@ -240,6 +304,65 @@ final class BadDay {
                 }
                 type(host, "etcd-agentctl update-peer-url");
             }
+        }
+    }
+
+    private void startRollout(SimulatedHost host, RolloutKind kind) {
+        RolloutRequest template = RolloutRequest.of(kind).withSettleSeconds((double) random.nextInt(3));
+        RolloutRequest request = kind == RolloutKind.UPGRADE
+                ? template.withHook(SimulatedHooks.INSTALL).withTargetVersion(PATCH_RELEASE.toString())
+                : template;
+        String name = name(kind);
+        note(host.name() + " receives " + name);
+        invariants.onBackgroundRequest();
+        host.send(name, agent -> {
+            try {
+                agent.rollouts().submit(request, "op", Optional.empty());
+            } catch (RequestRefusedException e) {
+                statistics.record(name, Outcome.REFUSED);
+                throw e;
+            }
+        });
+    }
+
+    /** Records the state that the last rollout has reached. The agents continue a rollout after the faults. */
+    private void recordRollout() {
+        inventory.hosts().stream()
+                .flatMap(host -> host.agent().flatMap(agent -> agent.rollouts().latest()).stream())
+                .max(Comparator.comparingLong(RolloutView::revision))
+                .ifPresent(rollout -> statistics.record(
+                        name(rollout.kind()),
+                        switch (rollout.state()) {
+                            case SUCCEEDED -> Outcome.SUCCEEDED;
+                            case PAUSED, FAILED, ABORTED -> Outcome.FAILED;
+                            case PLANNED, RUNNING -> Outcome.UNKNOWN;
+                        }));
+    }
+
+    /** Stops or restarts etcd with systemctl, or reboots the host, while the guard is enabled. */
+    private void submitGuardedJob(SimulatedHost host, Job job) {
+        if (!host.isPoweredOn()) {
+            return;
+        }
+        note("a guarded " + job.wireName() + " is queued on " + host.name());
+        invariants.onBackgroundRequest();
+        guardedJobs.add(SimulatedGuard.submit(scheduler, host, job, state -> onGuardDecision(host, job, state)));
+    }
+
+    private void onGuardDecision(SimulatedHost host, Job job, SimulatedGuard.State state) {
+        note("the guarded " + job.wireName() + " on " + host.name() + " is " + state);
+        if (state == SimulatedGuard.State.CANCELED) {
+            statistics.record(OperationKind.GUARD.wireName(), Outcome.REFUSED);
+            return;
+        }
+        invariants.onFault(job == Job.REBOOT ? Fault.POWER_CUT : Fault.STOPPED_BY_HAND, host);
+        if (host.checkpoints()
+                .storedCheckpoint()
+                .filter(checkpoint -> checkpoint.kind() == OperationKind.GUARD && checkpoint.phase() == Phase.HOOK)
+                .isPresent()) {
+            statistics.record(OperationKind.GUARD.wireName(), Outcome.SUCCEEDED);
+        } else {
+            statistics.record("guard: exempt job or reboot");
         }
     }
 
@@ -360,6 +483,7 @@ final class BadDay {
     private void endFaults() {
         note("the faults end");
         terminals.kill();
+        guardedJobs.forEach(SimulatedGuard::abandon);
         etcd.setLossRate(0);
         etcd.healPartitions();
         for (SimulatedHost host : inventory.hosts()) {

@@ -148,6 +148,11 @@ final class BadDayInvariants {
         state.frozenUntilNanos = scheduler.deadlineAfter(duration);
     }
 
+    /** Notes a request that can change something while other commands run. */
+    void onBackgroundRequest() {
+        eventCount++;
+    }
+
     void onFaultsEnded() {
         eventCount++;
         networkFaulty = false;
@@ -280,7 +285,7 @@ final class BadDayInvariants {
                 host.data().map(data -> data.members().members().size() > 1).orElse(false);
         require(
                 !hasPeers
-                        || host.unit().settings().version().equals(NodeSettings.DEFAULT_VERSION)
+                        || host.unit().settings().version().minor() == NodeSettings.DEFAULT_VERSION.minor()
                         || historyBroken
                         || wasUpgraded(host),
                 "the agent on " + host.name() + " starts an incompatible version");

@@ -109,7 +109,9 @@ public final class CommandParser {
             case "accept-rollback" ->
                 new Command.AcceptRollback(new AcceptRollbackRequest(requiredOption("--reason"), flag("--force")));
             case "restart" ->
-                immediate(request(OperationKind.RESTART).withHook(flag("--reboot") ? OperationRequest.REBOOT : null));
+                immediate(request(OperationKind.RESTART)
+                        .withHook(flag("--reboot") ? OperationRequest.REBOOT : null)
+                        .withIfRequired(flag("--if-required")));
             case "stop" -> immediate(request(OperationKind.STOP));
             case "start" -> immediate(request(OperationKind.START));
             case "defragment" -> immediate(request(OperationKind.DEFRAGMENT));

@@ -9,6 +9,7 @@ import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.GuardResponse.Decision;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.Consumer;
 
 /** One systemd job for etcd, and the run of etcd-agent-guard that holds it back. */
 final class SimulatedGuard {
@@ -28,13 +29,15 @@ final class SimulatedGuard {
     private final SimulatedHost host;
     private final Job job;
     private final SimulatedTime process;
+    private final Consumer<State> listener;
 
     private State state = State.WAITING;
 
     /** The time between the permission and the stop, during which systemd stops other units. */
     private Duration stopDelay = Duration.ZERO;
 
-    private SimulatedGuard(Scheduler scheduler, SimulatedHost host, Job job) {
+    private SimulatedGuard(Scheduler scheduler, SimulatedHost host, Job job, Consumer<State> listener) {
+        this.listener = listener;
         this.scheduler = scheduler;
         this.host = host;
         this.job = job;
@@ -43,7 +46,12 @@ final class SimulatedGuard {
 
     /** Queues the job on a host whose agent is running, and returns without waiting. */
     static SimulatedGuard submit(Scheduler scheduler, SimulatedHost host, Job job) {
-        SimulatedGuard guard = new SimulatedGuard(scheduler, host, job);
+        return submit(scheduler, host, job, state -> {});
+    }
+
+    /** Queues the job. The listener is called when the guard has decided, before the job stops etcd. */
+    static SimulatedGuard submit(Scheduler scheduler, SimulatedHost host, Job job, Consumer<State> listener) {
+        SimulatedGuard guard = new SimulatedGuard(scheduler, host, job, listener);
         scheduler.record("systemctl " + job.wireName() + " on " + host.name());
         host.unit().setJobWaiting(true);
         guard.process.start("wait", guard::awaitPermission);
@@ -77,9 +85,16 @@ final class SimulatedGuard {
     /** Kills the guard. Its {@code ExecStopPost=} then cancels a stop or a restart. */
     void kill() {
         if (state == State.WAITING && job != Job.REBOOT) {
+            abandon();
+            scheduler.yieldToOthers("yield");
+        }
+    }
+
+    /** Runs {@code systemctl cancel} for a job that is still waiting. Does not yield. */
+    void abandon() {
+        if (state == State.WAITING) {
             cancel();
             process.kill();
-            scheduler.yieldToOthers("yield");
         }
     }
 
@@ -92,6 +107,7 @@ final class SimulatedGuard {
                 break;
             }
             if (decision == Decision.REFUSE || lastAttempt) {
+                listener.accept(State.CANCELED);
                 cancel();
                 return;
             }
@@ -108,6 +124,7 @@ final class SimulatedGuard {
     }
 
     private void proceed() {
+        listener.accept(State.PROCEEDED);
         state = State.PROCEEDED;
         if (job == Job.REBOOT) {
             host.reboot();

@@ -425,9 +425,11 @@ final class SimulatedHost {
         changeSettings(settings -> settings.withVersion(version));
     }
 
-    /** Reverts {@link #setForceNewCluster} and {@link #installVersion}. */
+    /** Reverts {@link #setForceNewCluster} and the installation of another minor version. */
     void repairSettings() {
-        changeSettings(settings -> settings.withForceNewCluster(false).withVersion(initialVersion));
+        changeSettings(settings -> settings.withForceNewCluster(false)
+                .withVersion(
+                        settings.version().minor() == initialVersion.minor() ? settings.version() : initialVersion));
     }
 
     boolean isInFirstBoot() {

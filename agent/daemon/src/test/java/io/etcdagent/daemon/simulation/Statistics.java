@@ -3,6 +3,7 @@ package io.etcdagent.daemon.simulation;
 import java.util.EnumMap;
 import java.util.Locale;
 import java.util.Map;
+import java.util.StringJoiner;
 import java.util.TreeMap;
 
 /** Counts the outcomes of commands and the faults across many runs. Thread-safe. */
@@ -22,21 +23,50 @@ final class Statistics {
     private final Map<String, Map<Outcome, Long>> outcomes = new TreeMap<>();
     private final Map<String, Long> events = new TreeMap<>();
 
-    synchronized void record(String command, Outcome outcome) {
-        outcomes.computeIfAbsent(command, key -> new EnumMap<>(Outcome.class)).merge(outcome, 1L, Long::sum);
+    void record(String command, Outcome outcome) {
+        record(command, outcome, 1);
     }
 
-    /** Lists an event in the table even if it never occurs. */
-    synchronized void declare(String event) {
-        events.putIfAbsent(event, 0L);
+    synchronized void record(String command, Outcome outcome, long count) {
+        outcomes.computeIfAbsent(command, key -> new EnumMap<>(Outcome.class)).merge(outcome, count, Long::sum);
     }
 
-    synchronized void record(String event) {
-        events.merge(event, 1L, Long::sum);
+    void record(String event) {
+        record(event, 1);
+    }
+
+    /** Adds to the count of an event. A count of zero lists the event in the table. */
+    synchronized void record(String event, long count) {
+        events.merge(event, count, Long::sum);
+    }
+
+    synchronized long count(String event) {
+        return events.getOrDefault(event, 0L);
     }
 
     synchronized long count(String command, Outcome outcome) {
         return outcomes.getOrDefault(command, Map.of()).getOrDefault(outcome, 0L);
+    }
+
+    /** Returns the counts as one line of tab-separated {@code NAME=COUNT} and {@code NAME=OUTCOME=COUNT} fields. */
+    synchronized String encode() {
+        StringJoiner line = new StringJoiner("\t");
+        outcomes.forEach((command, counts) ->
+                counts.forEach((outcome, count) -> line.add(command + "=" + outcome + "=" + count)));
+        events.forEach((event, count) -> line.add(event + "=" + count));
+        return line.toString();
+    }
+
+    /** Adds the counts from a result of {@link #encode}. */
+    synchronized void add(String encoded) {
+        for (String field : encoded.isEmpty() ? new String[0] : encoded.split("\t", -1)) {
+            String[] parts = field.split("=", -1);
+            if (parts.length == 3) {
+                record(parts[0], Outcome.valueOf(parts[1]), Long.parseLong(parts[2]));
+            } else {
+                record(parts[0], Long.parseLong(parts[1]));
+            }
+        }
     }
 
     @Override
@@ -52,7 +82,7 @@ final class Statistics {
             }
         });
         table.append(String.format(Locale.ROOT, "%n%n%-40s%10s", "EVENT", "COUNT"));
-        events.forEach((event, count) -> table.append(String.format(Locale.ROOT, "%n%-40s%10d", event, count)));
+        events.forEach((event, count) -> table.append(String.format(Locale.ROOT, "%n%-38s%12d", event, count)));
         return table.toString();
     }
 }
