@@ -22,6 +22,10 @@
  * with only the commands that the product prints, which {@link Shell} runs on the simulated hosts. A failure starts with
  * the operator's dialogue and a short history. {@code BadDaySimulationTest} prints the {@link Statistics} of all runs.
  *
+ * <p><b>Long runs.</b> {@code packaging/tests/simulate.sh} runs any number of bad days in several processes, lists the
+ * seeds that violate a guarantee, and merges the statistics. It is much faster than the tests, because it uses virtual
+ * threads and the optimizing compiler.
+ *
  * <p><b>Reproducing a failure.</b> A failure reports its seed and a trace that includes the agents' log. Rerun the test
  * with {@code -Dsimulation.seed=SEED}, which also disables the real-time limit for debugging. {@code
  * -Dsimulation.runs=100000} explores more seeds. A seed is reproducible only if nothing depends on {@code

@@ -1,0 +1,141 @@
+package io.etcdagent.daemon.simulation;
+
+import io.etcdagent.daemon.simulation.Scheduler.SimulationFailure;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import java.util.function.BiConsumer;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
+
+/**
+ * Runs many {@link BadDay} schedules for {@code packaging/tests/simulate.sh}. Each schedule appends one line to a file
+ * in a directory, so that several processes can share the work, and an interrupted run can be continued.
+ */
+final class BadDayRunner {
+
+    /** The exit status that requests a new process, because a stuck thread has made this one unusable. */
+    private static final int EXIT_STUCK = 75;
+
+    private static final int MAX_REASON_LENGTH = 200;
+
+    /** Ends every line, so that one that was cut off by an interruption is ignored. */
+    private static final String TERMINATOR = "\t.";
+
+    private final Path results;
+    private final Path violations;
+
+    BadDayRunner(Path directory) throws IOException {
+        results = Files.createDirectories(directory.resolve("results"));
+        violations = Files.createDirectories(directory.resolve("violations"));
+    }
+
+    /** Runs {@code run DIRECTORY FIRST END STRIDE}, {@code report DIRECTORY} or {@code trace}. */
+    public static void main(String[] args) throws IOException {
+        int status = switch (args[0]) {
+            case "run" -> {
+                long end = Long.parseLong(args[3]);
+                long stride = Long.parseLong(args[4]);
+                LongStream seeds =
+                        LongStream.iterate(Long.parseLong(args[2]), seed -> seed < end, seed -> seed + stride);
+                BadDayRunner runner = new BadDayRunner(Path.of(args[1]));
+                yield runner.run(seeds, BadDay::run) ? 0 : EXIT_STUCK;
+            }
+            case "report" -> new BadDayRunner(Path.of(args[1])).report(System.out) ? 0 : 1;
+            case "trace" -> {
+                Scheduler.runMany(1, scheduler -> BadDay.run(scheduler, new Statistics()));
+                yield 0;
+            }
+            default -> throw new IllegalArgumentException("unknown command: " + args[0]);
+        };
+        System.exit(status);
+    }
+
+    /** Runs the seeds that have no result yet. Returns false if it had to stop because a thread is stuck. */
+    boolean run(LongStream seeds, BiConsumer<Scheduler, Statistics> scenario) throws IOException {
+        Set<Long> finished = readResults(new Statistics());
+        Path file = Files.createTempFile(results, "", ".tsv");
+        return seeds.filter(seed -> !finished.contains(seed)).allMatch(seed -> {
+            try {
+                return run(seed, scenario, file);
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
+            }
+        });
+    }
+
+    private boolean run(long seed, BiConsumer<Scheduler, Statistics> scenario, Path file) throws IOException {
+        Statistics statistics = new Statistics();
+        boolean stuck = false;
+        try {
+            Scheduler.runQuietly(() -> Scheduler.run(seed, scheduler -> scenario.accept(scheduler, statistics)));
+        } catch (SimulationFailure e) {
+            stuck = e.isStuck();
+            try (PrintStream out =
+                    new PrintStream(Files.newOutputStream(violationFile(seed)), false, StandardCharsets.UTF_8)) {
+                out.println(e.getMessage());
+                if (e.getCause() != null) {
+                    e.getCause().printStackTrace(out);
+                }
+            }
+            System.out.println(readReason(seed));
+        }
+        Files.writeString(file, seed + "\t" + statistics.encode() + TERMINATOR + "\n", StandardOpenOption.APPEND);
+        return !stuck;
+    }
+
+    /** Prints the merged statistics and the violations. Returns whether there is no violation and no gap in coverage. */
+    boolean report(PrintStream out) throws IOException {
+        Statistics statistics = BadDay.newStatistics();
+        Set<Long> finished = readResults(statistics);
+        SortedSet<Long> violating = new TreeSet<>(finished);
+        violating.removeIf(seed -> !Files.exists(violationFile(seed)));
+        List<String> gaps = BadDay.findCoverageGaps(statistics);
+
+        out.println(statistics + "\n");
+        gaps.forEach(out::println);
+        for (long seed : violating) {
+            out.println(readReason(seed));
+        }
+        out.println(finished.size() + " schedules, " + violating.size() + " violations");
+        return violating.isEmpty() && gaps.isEmpty();
+    }
+
+    /** Adds the results of all processes to the statistics, and returns their seeds. */
+    private Set<Long> readResults(Statistics statistics) throws IOException {
+        Set<Long> seeds = new HashSet<>();
+        try (Stream<Path> files = Files.list(results)) {
+            for (Path file : files.toList()) {
+                try (Stream<String> lines = Files.lines(file)) {
+                    lines.filter(line -> line.endsWith(TERMINATOR)).forEach(line -> {
+                        int tab = line.indexOf('\t');
+                        if (seeds.add(Long.parseLong(line.substring(0, tab)))) {
+                            statistics.add(line.substring(tab + 1, line.length() - TERMINATOR.length()));
+                        }
+                    });
+                }
+            }
+        }
+        return seeds;
+    }
+
+    private Path violationFile(long seed) {
+        return violations.resolve(seed + ".txt");
+    }
+
+    private String readReason(long seed) throws IOException {
+        try (Stream<String> lines = Files.lines(violationFile(seed))) {
+            String reason = lines.findFirst().orElse("seed " + seed);
+            return reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH));
+        }
+    }
+}

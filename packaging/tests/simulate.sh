@@ -1,0 +1,119 @@
+#!/usr/bin/env bash
+# Runs many schedules of the bad-day simulation. See --help.
+set -uo pipefail
+# shellcheck source=packaging/setup.sh
+. "$(dirname "$0")/../setup.sh"
+
+usage() {
+    cat <<'END'
+usage: bash packaging/tests/simulate.sh [--first SEED] [--count N] [--jobs N] [--classpath PATH] DIRECTORY
+       bash packaging/tests/simulate.sh --report DIRECTORY
+       bash packaging/tests/simulate.sh --trace SEED DIRECTORY
+
+Runs random schedules of the bad-day simulation in several processes, and continues after a violation. Then prints how
+often each operation and each fault occurred, and the seeds that violated a guarantee. Exits with status 1 if there is a
+violation, an operation that never succeeded, or a fault that never occurred.
+
+The first run copies the classes to DIRECTORY, so the working tree may be changed and rebuilt meanwhile. Each result is
+saved at once. To continue after an interruption, repeat the command. To test other code, use another directory.
+DIRECTORY/violations has the history, the dialogue and the last steps of each violation.
+
+  --first SEED      the first seed (default: 0)
+  --count N         the number of schedules (default: 100000)
+  --jobs N          the number of processes, each of which uses one CPU (default: the number of CPUs)
+  --classpath PATH  the classes to copy (default: the output of "mvn package -DskipTests")
+  --report          only print the results so far. This also works during a run.
+  --trace SEED      print every step of one schedule, with the agents' log
+
+Uses the latest installed JDK. JDK 24 or later is several times faster, because the simulation can use its virtual
+threads. A process reaches its full speed after about a thousand schedules.
+END
+}
+
+# See BadDayRunner.
+exit_stuck=75
+
+copy_classes() {
+    # The numbers have the same width, so that the copies sort in the order of the class path.
+    local entry entries index=1000 copy=$directory/classes.tmp
+    IFS=: read -ra entries <<<"$classpath"
+    rm -rf "$copy" && mkdir -p "$copy" || return 1
+    for entry in "${entries[@]}"; do
+        [ -e "$entry" ] || die "$entry does not exist. Run: mvn package -DskipTests"
+        cp -RL "$entry" "$copy/$((index++))-${entry##*/}" || return 1
+    done
+    mv "$copy" "$directory/classes"
+}
+
+join_paths() { (IFS=: && printf '%s' "$*"); }
+
+# Sets the array "java" to the command that runs the copied classes.
+choose_java() {
+    local latest
+    latest=$(list_jdks | sort -rn -k 1,1 | head -n 1)
+    [ -n "$latest" ] || die "JDK 17 or later is required."
+    java=("${latest#* }/bin/java" -ea -XX:+UseSerialGC -Xmn64m -Xmx1g -cp "$(join_paths "$directory"/classes/*)")
+    # Before JDK 24, a virtual thread that holds a monitor blocks its carrier thread.
+    [ "${latest%% *}" -lt 24 ] || java+=(
+        -Dsimulation.virtualThreads=true --add-opens java.base/java.lang=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow
+        -Djdk.virtualThreadScheduler.parallelism=1 -Djdk.virtualThreadScheduler.maxPoolSize=1 -Djdk.trackAllThreads=false
+    )
+}
+
+# run_worker INDEX: runs the seeds first + INDEX, first + INDEX + jobs, and so on.
+run_worker() {
+    local status=$exit_stuck
+    trap 'kill $!; exit 1' TERM
+    while [ "$status" = "$exit_stuck" ]; do
+        # Stack traces are expensive, and --trace shows them.
+        "${java[@]}" -XX:-StackTraceInThrowable "$runner" run "$directory" $((first + $1)) $((first + count)) "$jobs" &
+        wait $!
+        status=$?
+    done
+    return "$status"
+}
+
+run_workers() {
+    local index pid pids=() status=0
+    trap 'kill "${pids[@]}" 2>/dev/null; wait; exit 130' INT TERM HUP
+    for ((index = 0; index < jobs; index++)); do
+        run_worker "$index" &
+        pids+=($!)
+    done
+    for pid in "${pids[@]}"; do
+        wait "$pid" || status=1
+    done
+    return "$status"
+}
+
+main() {
+    local runner=io.etcdagent.daemon.simulation.BadDayRunner mode=run first=0 count=100000 jobs classpath directory java status=0
+    jobs=$(nproc)
+    classpath=$(join_paths "$root"/agent/{daemon,datadir}/target/test-classes "$root"/agent/testkit/target/classes \
+        "$root"/packaging/target/image/lib/*.jar)
+    while [ $# -gt 1 ]; do
+        case $1 in
+            --first) first=$2 && shift ;;
+            --count) count=$2 && shift ;;
+            --jobs) jobs=$2 && shift ;;
+            --classpath) classpath=$2 && shift ;;
+            --trace) mode=trace first=$2 && shift ;;
+            --report) mode=report ;;
+            *) break ;;
+        esac
+        shift
+    done
+    [ "${1:-}" != --help ] || { usage; exit; }
+    [[ $# = 1 && $1 != -* && "$first $count $jobs" =~ ^(0|[1-9][0-9]*)( [1-9][0-9]*){2}$ ]] || { usage >&2; exit 2; }
+    directory=$1
+    [ -d "$directory/classes" ] || copy_classes || exit
+    choose_java
+    case $mode in
+        trace) exec "${java[@]}" -Dsimulation.seed="$first" "$runner" trace ;;
+        run) run_workers || { log "A process has failed. To continue, repeat the command."; status=1; } ;;
+    esac
+    "${java[@]}" "$runner" report "$directory" && exit "$status"
+    exit 1
+}
+
+main "$@"
