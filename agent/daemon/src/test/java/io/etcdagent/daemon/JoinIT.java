@@ -79,6 +79,21 @@ final class JoinIT {
         }
     }
 
+    /** The other cluster has no client data, so only its member list shows that it needs the member. */
+    @Test
+    @Tag("long")
+    void join_stoppedMemberOfAnotherCluster_isRefused() throws Exception {
+        try (TestAgents target = startCluster(1);
+                TestAgents other = startCluster(3)) {
+            TestAgent host = other.get(1);
+            assertSucceeded(run(host, OperationRequest.of(OperationKind.STOP)));
+
+            assertEquals(
+                    List.of("no-client-data"),
+                    failedGates(run(host, join(target.get(0)).withDryRun(true))));
+        }
+    }
+
     /** Configuration management lists all hosts in initial-cluster, so etcd exits or waits for a quorum. */
     @ParameterizedTest
     @ValueSource(strings = {"existing", "new"})

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.gates.JoinGates.LocalData;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.WalRecord;
 import io.etcdagent.protocol.FileSize;
@@ -14,6 +15,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 
@@ -45,16 +47,34 @@ final class LocalDataReader {
                 return empty ? new LocalData.None() : new LocalData.Unreadable("the WAL is missing or corrupt");
             }
             MemberId member = new MemberId(metadata.get().memberId());
-            // A member publishes its client URLs through a quorum. Peers without any are only named in initial-cluster.
-            boolean hasPeers = MvccStore.read(database, MvccStore::members).value().members().stream()
-                    .anyMatch(stored -> !MemberId.parse(stored.id()).equals(member)
-                            && !stored.clientUrls().isEmpty());
+            boolean hasPeers =
+                    MvccStore.read(database, store -> hasPeers(store, member)).value();
             Optional<String> clientData = MvccStore.read(database, store -> describeClientData(store, keys))
                     .value();
             return new LocalData.Present(new ClusterId(metadata.get().clusterId()), member, hasPeers, clientData);
         } catch (IOException | CorruptionException e) {
             return new LocalData.Unreadable(RestoredData.describe(e));
         }
+    }
+
+    /** Returns whether another member has joined, rather than only being named in initial-cluster. */
+    private static boolean hasPeers(MvccStore store, MemberId local) throws IOException, CorruptionException {
+        List<StoredMember> members = store.members().members();
+        List<StoredMember> peers = members.stream()
+                .filter(member -> !MemberId.parse(member.id()).equals(local))
+                .toList();
+        // A member publishes its client URLs through a quorum.
+        if (peers.stream().anyMatch(peer -> !peer.clientUrls().isEmpty())) {
+            return true;
+        }
+        // etcd 3.5.16 stores neither client URLs nor the name of a member that was added later. A bootstrap commits one
+        // entry per member, and any later entry needs a quorum.
+        boolean storesAttributes =
+                members.stream().anyMatch(member -> !member.clientUrls().isEmpty());
+        boolean hadQuorum = store.consistentIndex().orElse(0) > members.size();
+        return hadQuorum
+                && peers.stream()
+                        .anyMatch(peer -> !storesAttributes || !peer.name().isEmpty());
     }
 
     private static Optional<String> describeClientData(MvccStore store, Keys keys)
