@@ -375,6 +375,12 @@ record DiskEvidence(
         if (disk.isAheadOf(evidence.cluster())) {
             return Optional.of("This member has writes that the cluster lacks.");
         }
+        if (disk.storedMembers.isEmpty()
+                && disk.walOwner(evidence.cluster()).isPresent()
+                && evidence.members().size() == 1) {
+            return Optional.of("This member may have writes that the cluster lacks. Its member list is unreadable, and"
+                    + " the cluster has a single member, as after --force-new-cluster.");
+        }
         return disk.mayBeForkedFrom(evidence)
                 ? Optional.of("This member may have writes that the cluster lacks. Fewer than two of the "
                         + disk.storedMembers.size()

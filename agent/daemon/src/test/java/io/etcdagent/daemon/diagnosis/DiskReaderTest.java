@@ -264,6 +264,14 @@ final class DiskReaderTest {
     }
 
     @Test
+    void diagnose_unreadableMemberList_requiresDecisionIfOneMemberRemains() throws IOException {
+        writeWal();
+        writeDatabase("not JSON", 1, 2, 3);
+        assertEquals(RecoveryAdvice.RECOMMENDED, adviceAfterRemoval(cluster -> {}));
+        assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> cluster.removed(3)));
+    }
+
+    @Test
     void diagnose_memberThatAppliedItsRemoval_isNotForked() throws IOException {
         writeWal();
         writeDatabase(2, 3);
