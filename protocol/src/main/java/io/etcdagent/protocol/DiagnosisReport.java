@@ -27,6 +27,23 @@ public record DiagnosisReport(
         List<String> skippedChecks,
         String checkedAt) {
 
+    /** Returns a copy with other findings and skipped checks. */
+    public DiagnosisReport withFindings(List<FindingView> newFindings, List<String> newSkippedChecks) {
+        return copy(newFindings, ruledOut, logTail, newSkippedChecks);
+    }
+
+    /** Returns a copy in which the parts that quote etcd's log are replaced. */
+    public DiagnosisReport withLogLines(
+            List<FindingView> newFindings, List<RuledOutView> newRuledOut, List<String> newLogTail) {
+        return copy(newFindings, newRuledOut, newLogTail, skippedChecks);
+    }
+
+    private DiagnosisReport copy(
+            List<FindingView> findings, List<RuledOutView> ruledOut, List<String> logTail, List<String> skippedChecks) {
+        return new DiagnosisReport(
+                memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt);
+    }
+
     /**
      * A problem with the member, the cluster or the host.
      *

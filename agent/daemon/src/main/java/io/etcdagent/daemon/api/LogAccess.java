@@ -23,19 +23,12 @@ final class LogAccess {
         if (caller.role().includes(Role.INSPECT)) {
             return report;
         }
-        return new DiagnosisReport(
-                report.memberId(),
-                report.memberName(),
-                report.host(),
-                report.healthy(),
-                report.summary(),
+        return report.withLogLines(
                 report.findings().stream().map(LogAccess::withhold).toList(),
                 report.ruledOut().stream()
                         .map(cause -> new RuledOutView(cause.id(), WITHHELD, cause.reason()))
                         .toList(),
-                List.of(WITHHELD),
-                report.skippedChecks(),
-                report.checkedAt());
+                List.of(WITHHELD));
     }
 
     static Subscriber<? super OperationEvent> filter(Subscriber<? super OperationEvent> subscriber, Caller caller) {

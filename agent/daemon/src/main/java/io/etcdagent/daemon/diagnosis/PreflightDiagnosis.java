@@ -54,17 +54,7 @@ public final class PreflightDiagnosis {
                 case NOTE -> {}
             }
         }
-        return new DiagnosisReport(
-                report.memberId(),
-                report.memberName(),
-                report.host(),
-                report.healthy(),
-                report.summary(),
-                findings,
-                report.ruledOut(),
-                report.logTail(),
-                skippedChecks,
-                report.checkedAt());
+        return report.withFindings(findings, skippedChecks);
     }
 
     private static FindingView toView(PreflightFinding finding) {
