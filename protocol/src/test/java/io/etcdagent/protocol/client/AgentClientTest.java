@@ -128,7 +128,7 @@ class AgentClientTest {
         assertTrue(received.head().contains("\r\nIdempotency-Key: key-1\r\n"), received::head);
         assertTrue(received.head().contains("\r\nContent-Type: application/json\r\n"), received::head);
         assertEquals(
-                "{\"kind\":\"restart\",\"reason\":\"kernel\",\"settleSeconds\":2.0,\"dryRun\":false,\"allowOutage\":true}",
+                "{\"kind\":\"restart\",\"reason\":\"kernel\",\"ifRequired\":false,\"settleSeconds\":2.0,\"dryRun\":false,\"allowOutage\":true}",
                 received.body());
     }
 
