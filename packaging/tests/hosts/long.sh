@@ -388,7 +388,7 @@ rebuild() {
         [ -n "$retry" ] || fail "the refusal has no next command: $output" || return 1
         exits_with 0 on_host host1 sh -c "$retry" </dev/null || return 1
     fi
-    reported_revision=$(sed -n 's/.* restoring .* (revision \([0-9]*\), Raft index .*/\1/p' <<<"$output")
+    reported_revision=$(sed -n 's/.* restoring .* (revision \([0-9]*\), applied index .*/\1/p' <<<"$output")
     join=$(sed -n 's/.*on each of the other hosts, run: //p' <<<"$output")
     [ "$join" = 'etcd-agentctl recover --yes' ] || fail "the rebuild did not print a plain recover command: $output" || return 1
     for name in "${cluster_hosts[@]:1}"; do exits_with 0 on_host "$name" sh -c "$join" </dev/null || return 1; done

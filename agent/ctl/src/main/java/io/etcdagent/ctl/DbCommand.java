@@ -268,7 +268,7 @@ final class DbCommand {
 
     @Command(
             name = "meta",
-            description = "Show the revision, Raft index and other metadata",
+            description = "Show the revision, applied index and other metadata",
             footer = "  etcd-agentctl db meta --file /var/lib/etcd/member/snap/db")
     final class DbMetaCommand implements Subcommand {
 
@@ -285,7 +285,7 @@ final class DbCommand {
             lines.add("  compacted       "
                     + (info.compacted() == 0 ? "never" : "before " + info.compacted())
                     + (info.compactionFinished() ? "" : ", in progress"));
-            lines.add("  Raft index      "
+            lines.add("  applied index   "
                     + (info.consistentIndex().isEmpty()
                             ? NOT_RECORDED
                             : Long.toUnsignedString(info.consistentIndex().getAsLong()))

@@ -36,7 +36,7 @@ final class Normalizer implements UnaryOperator<String> {
         addLiteral(directory.toString(), "/tmp");
         addRule("\\S*/etcd-agents-[^/\\s]+/[^/\\s]+/etcd(?= )", "/usr/bin/etcd");
         // Tests run etcd as a child process instead of a systemd unit.
-        addLiteral("etcd (run by the agent)", "etcd.service");
+        addRule("'?" + Pattern.quote("etcd (run by the agent)") + "'?", "etcd.service");
         for (Node node : nodes) {
             addLiteral(node.agent().dataDirectory().toString(), "/var/lib/etcd");
             addLiteral(node.agent().stateDirectory().toString(), "/var/lib/etcd-agent");
@@ -68,7 +68,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at|latest:)|--rev) \\d+", "$1 <n>");
         addRule("([rR]evision\":|-r)\\d+", "$1<n>");
         // The revision columns of keys, watch and tables vary, because the agents also write to etcd.
-        addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +- )", "%12s  %12s".formatted("<n>", "<n>"));
+        addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +[-?] )", "%12s  %12s".formatted("<n>", "<n>"));
         addRule("(?m)^ +\\d+(?=  (PUT|DELETE))", "%10s".formatted("<n>"));
         addRule("(?m)^(\\d+ +\\d+ B +)\\d+ +", "$1%-10s".formatted("<n>"));
         addRule("(?m)(?<=  )/etcd-agent/.*$", "<keys of the agent>");

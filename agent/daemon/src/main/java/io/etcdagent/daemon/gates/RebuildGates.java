@@ -243,7 +243,7 @@ public final class RebuildGates {
                     GateId.MEMBERS_LOST,
                     "These unreachable members may have accepted writes that this node has not received: "
                             + join(unresponsiveVoters, Peer::label) + ".",
-                    "Start etcd on every host that still has its data. Override this gate only if the data on those hosts is lost or you intend to restore a backup.");
+                    "Start etcd on every host that still has its data. Override this gate only if the data on those hosts is lost, or if you intend to discard it.");
         }
         return pass("The state of every other voter is known."
                 + (unresponsiveVoters.isEmpty()

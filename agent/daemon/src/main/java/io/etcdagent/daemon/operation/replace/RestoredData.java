@@ -167,12 +167,15 @@ public final class RestoredData {
             MvccStore.Info info = MvccStore.read(file, MvccStore::info).value();
             List<StoredMember> members =
                     MvccStore.read(file, MvccStore::members).value().members();
-            // The member names help the operator to distinguish backups of different clusters.
-            List<String> names =
-                    members.stream().map(StoredMember::name).distinct().toList();
+            // The member names help the operator to distinguish backups of different clusters. etcd 3.5.16 does not
+            // store the name of a member that was added later.
+            List<String> names = members.stream()
+                    .map(member -> member.name().isEmpty() ? String.join(",", member.peerUrls()) : member.name())
+                    .distinct()
+                    .toList();
             long index = info.consistentIndex().orElse(0);
             return new DataSource(
-                    file + " (revision " + info.revision() + ", Raft index " + index + ", modified "
+                    file + " (revision " + info.revision() + ", applied index " + index + ", modified "
                             + Files.getLastModifiedTime(file).toInstant().truncatedTo(ChronoUnit.SECONDS)
                             + "; members: " + String.join(", ", names) + ")",
                     info.revision(),
