@@ -116,7 +116,7 @@ scenario_agent_cannot_be_traced() {
     local group
     assert as_etcd cat "/proc/$(main_pid host1 etcd)/environ" || return 1
     group=$(as_root systemctl show -P ControlGroup etcd-agent)
-    # Tries the processes of the service until it has also tried three children, which each diagnosis starts.
+    # Probes the service's processes until it has seen three child processes. Each diagnosis spawns at least three.
     run_in_background ctl host1 diagnose
     assert exits_with 0 as_root timeout 120 nice -n -20 setpriv --reuid etcd --regid etcd --clear-groups perl -e 'my %tried;
         while (keys %tried < 4) {
@@ -192,7 +192,7 @@ scenario_rehearsal_compares_hash_with_authentication() {
         assert as_root rm "$request" /var/lib/etcd-agent-rehearsal/failed && assert exits_with 0 etcdctl_with_long_timeout "$(leader_host)" auth disable
 }
 
-# Runs the example of the README outside the hosts, which have no rsync, with stubs for ssh and systemctl.
+# Runs the README example outside the test hosts, which have no rsync, with stubs for ssh and systemctl.
 scenario_backup_example_keeps_copies() {
     local work=$hosts_work/rsync
     require rsync
@@ -202,7 +202,7 @@ scenario_backup_example_keeps_copies() {
     printf '#!/bin/sh\nshift 3; cd %s && exec "$@"\n' "$work/store" | install /dev/stdin "$work/ssh"
     printf '#!/bin/sh\necho nobody\n' | install /dev/stdin "$work/systemctl"
     echo intact >"$work/backups/etcd-1.db"
-    assert exits_with 0 run_backup_example backups && echo spoiled by the owner >"$work/backups/etcd-1.db" &&
+    assert exits_with 0 run_backup_example backups && echo corrupted by the owner >"$work/backups/etcd-1.db" &&
         assert exits_with 0 run_backup_example backups && assert grep -qx intact "$work/store/etcd/etcd-1.db" || return 1
     echo "$secret" | install -m 0600 /dev/stdin "$work/private/etcd-2.db"
     ln -s private "$work/link"

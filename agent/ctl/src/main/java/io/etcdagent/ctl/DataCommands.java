@@ -34,7 +34,7 @@ final class DataCommands {
 
         @Option(
                 names = "--keys-only",
-                description = "Do not read values. Their sizes are not shown, nor are leases with etcd 3.7")
+                description = "Do not read values. Omits their sizes and, on etcd 3.7, the leases")
         private boolean keysOnly;
 
         @Mixin

@@ -100,8 +100,8 @@ final class RolloutCommands {
             description = {
                 "Upgrade etcd on all members, one at a time",
                 "Every agent first checks its host's settings and data, and a backup is created. Members that already run"
-                        + " VERSION are skipped. A failure pauses the upgrade. Until the last member is upgraded, the same"
-                        + " command with the previous version reverts it. Requires /etc/etcd-agent/cluster.key on every host."
+                        + " VERSION are skipped. A failure pauses the upgrade. Until the last member is upgraded, you can"
+                        + " roll back by running this command with the previous version. Requires /etc/etcd-agent/cluster.key on every host."
             },
             footer = {
                 "  etcd-agentctl upgrade 3.6.17 --hook install-etcd-archive --dry-run",

@@ -144,7 +144,7 @@ final class SharedClusterGoldenIT {
     @Test
     void guard_matchesGoldenFile() throws Exception {
         cluster.beginTranscript("guard");
-        cluster.comment("No job is pending, so the agent removes the disruption record again.");
+        cluster.comment("No job is pending, so the agent removes the disruption record.");
         cluster.run(follower, "reboot-lock guard --job restart --timeout 60s");
         cluster.awaitIdle();
         cluster.run(follower, "reboot-lock guard --job reboot --timeout 60s");

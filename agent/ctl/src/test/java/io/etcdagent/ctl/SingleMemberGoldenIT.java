@@ -146,7 +146,7 @@ final class SingleMemberGoldenIT {
                     TIMEOUT,
                     () -> Files.readString(databaseFile, StandardCharsets.ISO_8859_1)
                             .contains("/app/config"));
-            cluster.comment("The etcd on the new host contains client data.");
+            cluster.comment("The etcd instance on the new host contains client data.");
             cluster.run(node, join + " --yes");
             cluster.run(node, join + " --override no-client-data --reason 'test data' --settle 0s", "y");
             cluster.run(node, join + " --yes");

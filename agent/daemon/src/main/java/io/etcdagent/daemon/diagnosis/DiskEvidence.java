@@ -138,7 +138,7 @@ record DiskEvidence(
 
     /** Met if the WAL ends exactly where etcd's panic says that it does. */
     static ConditionResult walEndsAtLoggedIndex(Evidence evidence) {
-        // A client can predict where the WAL ends, so systemd must not contradict the panic.
+        // A client can predict the WAL's last index and forge this line, so it must match the unit's exit status.
         Matcher panic = LOST_ENTRIES.matcher(
                 ExitEvidence.exitLine(evidence).map(LogLine::message).orElse(""));
         if (!panic.find()) {
@@ -300,7 +300,7 @@ record DiskEvidence(
     }
 
     /**
-     * Returns the claim on which a rollback depends if it is beyond the position of the serving cluster. An agent
+     * Returns the rollback claim if its term and index are ahead of those of the serving cluster. An agent
      * publishes only committed positions, so such a record was forged, or was restored from a backup.
      */
     static Optional<Claim> implausibleRollbackClaim(Evidence evidence) {
@@ -379,12 +379,13 @@ record DiskEvidence(
                 && disk.walOwner(evidence.cluster()).isPresent()
                 && evidence.members().size() == 1) {
             return Optional.of("This member may have writes that the cluster lacks. Its member list is unreadable, and"
-                    + " the cluster has a single member, as after --force-new-cluster.");
+                    + " the cluster has a single member, which suggests that --force-new-cluster was used.");
         }
         return disk.mayBeForkedFrom(evidence)
                 ? Optional.of("This member may have writes that the cluster lacks. Fewer than two of the "
                         + disk.storedMembers.size()
-                        + " members in its data remain, as after --force-new-cluster.")
+                        + " members in its database are still in the cluster, which suggests that"
+                        + " --force-new-cluster was used.")
                 : Optional.empty();
     }
 

@@ -206,7 +206,7 @@ public record OperationCheckpoint(
         return PhaseRules.hasReachedStart(kind, phase);
     }
 
-    /** Returns whether this is a stop or a reboot lock that may be in effect, so that only a start ends it. */
+    /** Returns whether this is a stop or a reboot lock that may be in effect and must be ended by a start. */
     boolean needsExplicitStart() {
         return isRunning() && PhaseRules.needsExplicitStart(kind, phase);
     }

@@ -27,7 +27,11 @@ final class PeerUrlGatesTest {
         return Stream.of(
                 arguments("running on the old address", ClusterFixture.of(3), NEW_ADDRESS, ""),
                 arguments("down", withFailedLocalMember(3), NEW_ADDRESS, ""),
-                arguments("down, like another host", withFailedLocalMember(5).unreachable(5), NEW_ADDRESS, ""),
+                arguments(
+                        "down while another member is down",
+                        withFailedLocalMember(5).unreachable(5),
+                        NEW_ADDRESS,
+                        ""),
                 arguments(
                         "running while another member is down",
                         ClusterFixture.of(5).unreachable(5),
