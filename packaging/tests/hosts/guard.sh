@@ -12,7 +12,7 @@ scenario_guard_serializes_restarts() {
     local round stalls=()
     assert for_each_host enable_guard || return 1
     for ((round = 1; round <= guard_rounds; round++)); do
-        assert for_each_host restart_etcd && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
+        assert for_each_host restart_etcd && assert await 120 is_lock_free && assert verify_report "${cluster_hosts[@]}" || return 1
         stalls+=("$(awk '$1 == "stall" { print $2 }' <<<"$report")")
     done
     log "    longest write stall of each round, in ms: $(printf '%s\n' "${stalls[@]}" | sort -n | xargs)"
@@ -67,7 +67,9 @@ scenario_guard_never_traps_operator() {
         assert wait_for_background && assert await_serving host2 || return 1
 
     assert queue_restart host2 && assert on_host host2 systemctl --no-block poweroff &&
-        assert await 60 has_exited "$(cat "$hosts_work/host2/nspawn")" && assert complete_reboot host2 || return 1
+        assert await 60 has_exited "$(cat "$hosts_work/host2/nspawn")" && assert complete_reboot host2 && assert await_serving host2 || return 1
+
+    assert on_host host2 systemctl --no-block poweroff && assert complete_reboot host2 && assert guard_was_fast_in_previous_boot host2 'a poweroff' || return 1
 
     # Several members were down on purpose, so only the writes are checked.
     assert exits_with 0 ctl host1 start && assert await_idle_cluster && assert collect_report && assert grep -qx 'lost 0' <<<"$report" || return 1
@@ -96,7 +98,7 @@ scenario_guard_survives_kills() {
 
 scenario_guard_serializes_package_reinstallation() {
     expected_down=("${cluster_hosts[@]}")
-    assert for_each_host enable_guard && assert for_each_host download_etcd_package && assert for_each_host reinstall_etcd_package
+    assert for_each_host enable_guard && assert download_etcd_package && assert for_each_host reinstall_etcd_package
 }
 
 # needrestart restarts the agent and etcd with one command.
@@ -104,13 +106,13 @@ scenario_guard_serializes_needrestart() {
     local old_pid
     expected_down=("${cluster_hosts[@]}")
     old_pid=$(main_pid host1 etcd-agent)
-    assert for_each_host enable_guard && assert for_each_host install_on_host needrestart && assert for_each_host replace_programs &&
-        assert for_each_host run_needrestart && assert await 60 agent_was_restarted host1 "$old_pid"
+    assert for_each_host enable_guard && assert install_on_hosts needrestart && assert copy_from_host1 etc/needrestart &&
+        assert for_each_host replace_programs && assert for_each_host run_needrestart && assert await 60 agent_was_restarted host1 "$old_pid"
 }
 
 scenario_guard_serializes_ansible_handlers() {
     expected_down=("${cluster_hosts[@]}")
-    assert for_each_host enable_guard && assert for_each_host install_on_host ansible-core && assert for_each_host run_playbook
+    assert for_each_host enable_guard && assert install_on_hosts ansible-core && assert for_each_host run_playbook
 }
 
 scenario_guard_serializes_reboots() {
@@ -128,8 +130,19 @@ scenario_guard_ignores_changes_of_our_package() {
     assert for_each_host enable_guard && assert for_each_host install_agent && assert for_each_host guard_is_active &&
         assert for_each_host remove_agent && assert for_each_host install_agent && assert await 30 for_each_host guard_is_active &&
         assert for_each_host remove_agent && assert for_each_host purge_agent &&
-        assert [ -z "$(etcdctl_with_long_timeout host1 get /etcd-agent/disruption)" ] &&
-        assert for_each_host install_agent && assert [ "$(etcd_pids)" = "$old_pids" ]
+        assert has_no_record && assert for_each_host install_agent && assert [ "$(etcd_pids)" = "$old_pids" ]
+}
+
+# host1 holds the disruption record, and a restart on host2 waits for it.
+scenario_guard_releases_record_when_our_package_is_removed() {
+    local old_pid
+    expected_down=(host1)
+    old_pid=$(main_pid host2 etcd)
+    assert for_each_host enable_guard && assert on_host host1 systemctl stop etcd && assert queue_restart host2 &&
+        assert install_agent host2 && assert remove_agent host2 && wait_for_background && assert [ "$exit_status" = 1 ] &&
+        assert [ "$(main_pid host2 etcd)" = "$old_pid" ] && assert exits_with 1 has_no_record || return 1
+    assert remove_agent host1 && assert has_no_record && assert exits_with 3 on_host host1 systemctl is-active etcd &&
+        assert on_host host1 systemctl start etcd && assert install_agent host1 && assert install_agent host2
 }
 
 enable_guard() { on_host "$1" systemctl enable --now -q etcd-agent-guard; }
@@ -141,6 +154,11 @@ etcd_pids() { local name; for name in "${cluster_hosts[@]}"; do main_pid "$name"
 etcd_was_auto_restarted() { [ "$(on_host "$1" systemctl show -P NRestarts etcd)" != 0 ]; }
 break_setting() { echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root "$1")/etc/default/etcd"; }
 repair_setting() { on_host "$1" sed -i /^ETCD_QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd; }
+
+has_no_record() { etcdctl_with_long_timeout host3 get /etcd-agent/disruption -w fields | grep -qx '"Count" : 0'; }
+
+# Succeeds if there is neither a lock holder nor a disruption record. Much cheaper than cluster_is_idle.
+is_lock_free() { [ "$(api host1 /v1/lock)" = '{"queue":[],"next":[]}' ]; }
 
 # api_reports HOST PATH TEXT
 api_reports() { [[ $(api "$1" "$2") = *"$3"* ]]; }
@@ -170,8 +188,20 @@ guard_was_fast() {
     local start end
     start=$(on_host "$1" systemctl show -P ActiveExitTimestampMonotonic etcd-agent-guard)
     end=$(on_host "$1" systemctl show -P InactiveEnterTimestampMonotonic etcd-agent-guard)
-    log "    delay for $2: $(((end - start) / 1000)) ms"
-    [ "$start" -gt 0 ] && [ "$end" -ge "$start" ] && [ $(((end - start) / 1000)) -lt "$guard_max_delay" ]
+    check_delay "$2" "$start" "$end"
+}
+
+# guard_was_fast_in_previous_boot HOST CASE: like guard_was_fast, from systemd's two messages about the stop job.
+guard_was_fast_in_previous_boot() {
+    # shellcheck disable=SC2046 # split into the two timestamps
+    check_delay "$2" $(on_host "$1" journalctl -b -1 -n 2 -o export UNIT=etcd-agent-guard.service JOB_TYPE=stop | sed -n 's/^_SOURCE_REALTIME_TIMESTAMP=//p')
+}
+
+# check_delay CASE START END: the times are in microseconds.
+check_delay() {
+    [ $# = 3 ] && [ "$2" -gt 0 ] && [ "$3" -ge "$2" ] || fail "the guard did not run for $1" || return 1
+    log "    delay for $1: $((($3 - $2) / 1000)) ms"
+    [ $((($3 - $2) / 1000)) -lt "$guard_max_delay" ]
 }
 
 # queue_restart HOST: restarts etcd in the background, and returns when the guard reports that the job is waiting.
@@ -187,15 +217,22 @@ kill_and_await_agent() {
     kill_agent "$1" && await 60 agent_was_restarted "$1" "$old_pid"
 }
 
-# apt_for_host HOST ARGUMENTS…: runs apt-get in the host's file system, from outside, because hosts have no Internet access.
-apt_for_host() {
-    { run_in_base "$(host_root "$1")" apt-get update && run_in_base "$(host_root "$1")" apt-get -y --no-install-recommends "${@:2}"; } \
-        >"$hosts_work/$1/apt.log" 2>&1 || fail "$(tail -n 5 "$hosts_work/$1/apt.log")"
+# apt_for_host1 ARGUMENTS…: runs apt-get in the file system of host1, from outside, because hosts have no Internet access.
+apt_for_host1() {
+    { run_in_base "$(host_root host1)" apt-get update && run_in_base "$(host_root host1)" apt-get -y --no-install-recommends "$@"; } \
+        >"$hosts_work/apt.log" 2>&1 || fail "$(tail -n 5 "$hosts_work/apt.log")"
 }
 
-# install_on_host PACKAGE HOST
-install_on_host() { apt_for_host "$2" install "$1"; }
-download_etcd_package() { apt_for_host "$1" install --download-only --reinstall etcd-server; }
+# copy_from_host1 DIRECTORY…: copies the files that were added to host1 to the other hosts, which is much faster than apt-get.
+copy_from_host1() {
+    local name
+    for name in "${cluster_hosts[@]:1}"; do
+        (cd "$hosts_work/host1/upper" && rsync -rlptR --ignore-existing -q "$@" "$(host_root "$name")/") || return 1
+    done
+}
+
+install_on_hosts() { apt_for_host1 install "$1" && copy_from_host1 usr; }
+download_etcd_package() { apt_for_host1 install --download-only --reinstall etcd-server && copy_from_host1 var/cache/apt/archives; }
 reinstall_etcd_package() { exits_with 0 on_host "$1" sh -c 'dpkg -i /var/cache/apt/archives/etcd-server_*.deb'; }
 
 # Replaces the programs with copies, as an upgrade does.

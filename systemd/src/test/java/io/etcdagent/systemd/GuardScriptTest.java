@@ -164,7 +164,17 @@ class GuardScriptTest {
 
         assertEquals(1, run("wait"));
         assertEquals(List.of("restart", "stop"), calls());
-        assertEquals(List.of(RESTART_GUARD), changes());
+        assertEquals(List.of(RESTART_GUARD, RESTART_GUARD, "cancel 8"), changes());
+    }
+
+    @Test
+    void wait_refusedStopBecomesReboot_asksAgain() throws IOException {
+        write("jobs", "8 etcd.service stop waiting");
+        write("reboot", shutdownJobs("reboot.target"));
+        respond("mv reboot jobs; exit 3", "exit 0");
+
+        assertEquals(0, run("wait"));
+        assertEquals(List.of("stop", "reboot"), calls());
     }
 
     @Test
@@ -182,6 +192,15 @@ class GuardScriptTest {
 
         assertEquals(1, run("wait"));
         assertEquals(List.of("restart --last-attempt"), calls());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"5min", "090", "''"})
+    void wait_invalidTimeout_usesDefault(String timeout) throws IOException {
+        environment.put("GUARD_TIMEOUT", timeout);
+
+        assertEquals(0, run("wait"));
+        assertEquals(List.of("restart"), calls());
     }
 
     @Test
@@ -203,6 +222,32 @@ class GuardScriptTest {
         run("finish");
 
         assertEquals(List.of("cancel 7", RESTART_GUARD, "cancel 8"), changes());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"guard, 1-a, true", "guard, 2-b, false", "stop, 1-a, false", "reboot-lock, 1-a, false"})
+    void release_record_isRemovedOnlyForLocalGuardedStop(String kind, String localOperation, boolean removed)
+            throws IOException {
+        write("lock", """
+                {
+                  "holder": {
+                    "operation": "2-b"
+                  },
+                  "disruption": {
+                    "operation": "1-a",
+                    "kind": "KIND"
+                  }
+                }""".replace("KIND", kind));
+        write("operations", "      \"id\": \"" + localOperation + "\",");
+        StubScript.write(directory.resolve("etcd-agentctl"), """
+                case $1 in
+                    unlock) shift $(($# - 1)); echo "$1" >>calls ;;
+                    *) cat "$1" ;;
+                esac""");
+
+        assertEquals(0, run("release"));
+        assertEquals(List.of("kill etcd-agent-guard.service"), changes());
+        assertEquals(removed ? List.of("1-a") : List.of(), calls());
     }
 
     @Test

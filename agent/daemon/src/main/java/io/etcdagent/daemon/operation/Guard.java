@@ -52,6 +52,9 @@ public final class Guard {
     /** Much longer than a leadership transfer, but short enough that an exempt job is delayed by less than a second. */
     private static final Duration READ_TIMEOUT = Duration.ofMillis(500);
 
+    /** Longer than an election, during which all waiting jobs would otherwise become exempt at the same time. */
+    private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(10);
+
     /** An operation that loses the race for the restart lock leaves the queue after this time. */
     private static final Duration QUEUE_TIMEOUT = Duration.ofSeconds(5);
 
@@ -74,12 +77,16 @@ public final class Guard {
 
     private volatile @Nullable Refusal lastRefusal;
 
+    /** Until then, the local member counts as serving, because a recent request found it so. */
+    private volatile Deadline servingUntil;
+
     public Guard(LocalEtcd localEtcd, HealthMonitor health, GateCheck gates, Operations operations, Time time) {
         this.localEtcd = localEtcd;
         this.health = health;
         this.gates = gates;
         this.operations = operations;
         this.time = time;
+        this.servingUntil = time.after(Duration.ZERO);
     }
 
     /**
@@ -121,7 +128,9 @@ public final class Guard {
             return Optional.of("The cluster has fewer than three voters.");
         }
         // Neither source suffices: the check may be outdated, and a read fails during any election.
-        if (cluster.localMember().filter(cluster::isServing).isEmpty() && !awaitLocalRead()) {
+        if (cluster.localMember().filter(cluster::isServing).isPresent() || awaitLocalRead()) {
+            servingUntil = time.after(ELECTION_TIMEOUT);
+        } else if (servingUntil.isExpired()) {
             return Optional.of("The local member is not serving, or the cluster has no quorum.");
         }
         return Optional.empty();

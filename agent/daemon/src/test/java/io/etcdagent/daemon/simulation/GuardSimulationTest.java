@@ -320,6 +320,25 @@ class GuardSimulationTest {
         });
     }
 
+    /** The job waits for the reboot lock of another member while its own member loses contact. */
+    @Test
+    void restart_memberStopsServingWhileJobWaits_isExemptOnlyIfThatLasts() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.peer.submit(OperationKind.REBOOT_LOCK);
+            cluster.settle();
+            GuardRequest request = new GuardRequest(Job.RESTART, false);
+            assertEquals(Decision.WAIT, SimulatedGuard.ask(cluster.host, request));
+
+            cluster.etcd.isolate(cluster.host.name());
+            cluster.health(cluster.host);
+            assertEquals(Decision.WAIT, SimulatedGuard.ask(cluster.host, request));
+
+            cluster.settle();
+            cluster.assertExempt(cluster.host);
+        });
+    }
+
     @Test
     void restart_noQuorumOrIsolatedOrTwoMembers_isExempt() {
         Scheduler.runMany(2, scheduler -> {
