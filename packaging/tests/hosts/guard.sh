@@ -115,15 +115,6 @@ scenario_guard_serializes_ansible_handlers() {
     assert for_each_host enable_guard && assert install_on_hosts ansible-core && assert for_each_host run_playbook
 }
 
-scenario_guard_serializes_reboots() {
-    local old_boot_ids
-    expected_down=("${cluster_hosts[@]}")
-    old_boot_ids=$(boot_ids)
-    assert for_each_host enable_guard && assert for_each_host expose_boot_id && assert await_idle_cluster &&
-        assert for_each_host reboot_host && assert for_each_host complete_reboot && assert await_idle_cluster &&
-        assert boot_ids_changed "$old_boot_ids" && assert for_each_host guard_is_active
-}
-
 scenario_guard_ignores_changes_of_our_package() {
     local old_pids
     old_pids=$(etcd_pids)
@@ -143,6 +134,16 @@ scenario_guard_releases_record_when_our_package_is_removed() {
         assert [ "$(main_pid host2 etcd)" = "$old_pid" ] && assert exits_with 1 has_no_record || return 1
     assert remove_agent host1 && assert has_no_record && assert exits_with 3 on_host host1 systemctl is-active etcd &&
         assert on_host host1 systemctl start etcd && assert install_agent host1 && assert install_agent host2
+}
+
+# This scenario is last, because the agent cannot be installed again after expose_boot_id.
+scenario_guard_serializes_reboots() {
+    local old_boot_ids
+    expected_down=("${cluster_hosts[@]}")
+    old_boot_ids=$(boot_ids)
+    assert for_each_host enable_guard && assert for_each_host expose_boot_id && assert await_idle_cluster &&
+        assert for_each_host reboot_host && assert for_each_host complete_reboot && assert await_idle_cluster &&
+        assert boot_ids_changed "$old_boot_ids" && assert for_each_host guard_is_active
 }
 
 enable_guard() { on_host "$1" systemctl enable --now -q etcd-agent-guard; }
