@@ -46,6 +46,7 @@ install_units() {
     done
     install_file 0644 "$units/etcd-agent.sysusers" /usr/lib/sysusers.d/etcd-agent.conf
     install_file 0644 "$units/etcd-agent.tmpfiles" /usr/lib/tmpfiles.d/etcd-agent.conf
+    install_file 0644 "$units/etcd-agent.preset" /usr/lib/systemd/system-preset/90-etcd-agent.preset
     install_file 0755 "$units/etcd-agent-adapt" /usr/lib/etcd-agent/etcd-agent-adapt
     install_file 0755 "$units/etcd-agent-guard" /usr/lib/etcd-agent/etcd-agent-guard
     install_file 0755 "$units/etcd-agent-check-hook" /usr/lib/etcd-agent/etcd-agent-check-hook

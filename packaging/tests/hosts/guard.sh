@@ -118,6 +118,7 @@ scenario_guard_serializes_ansible_handlers() {
 scenario_guard_ignores_changes_of_our_package() {
     local old_pids
     old_pids=$(etcd_pids)
+    assert on_host host1 systemctl preset -q etcd-agent-guard && assert exits_with 1 on_host host1 systemctl is-enabled etcd-agent-guard || return 1
     assert for_each_host enable_guard && assert for_each_host install_agent && assert for_each_host guard_is_active &&
         assert for_each_host remove_agent && assert for_each_host install_agent && assert await 30 for_each_host guard_is_active &&
         assert for_each_host remove_agent && assert for_each_host purge_agent &&

@@ -63,7 +63,7 @@ public final class Guard {
     private static final Duration REFUSAL_RETENTION = Duration.ofHours(24);
 
     /**
-     * A refused job, which is reported until etcd restarts or the retention expires.
+     * A refused job, which is reported until another job is permitted, etcd restarts, or the retention expires.
      *
      * @param invocationId the invocation of etcd that kept running
      */
@@ -181,6 +181,7 @@ public final class Guard {
         OperationView result = runOperation(operation, requestedBy);
         Notice notice = Objects.requireNonNullElse(result.notice(), Notice.of(result.message()));
         if (result.state() == OperationState.SUCCEEDED) {
+            lastRefusal = null;
             return new GuardResponse(Decision.PROCEED, notice);
         }
         return waitOrRefuse(request, result.gates().isEmpty() ? describeCause(notice) : Gate.summary(result.gates()));

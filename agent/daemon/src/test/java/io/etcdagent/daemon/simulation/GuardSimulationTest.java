@@ -282,7 +282,8 @@ class GuardSimulationTest {
             assertTrue(scheduler.nanos() < deadline);
             assertEquals(CheckState.WARNING, cluster.guardCheck(cluster.host));
             // The operator may be stopping etcd to fix the settings.
-            assertEquals(State.PROCEEDED, cluster.submit(cluster.host, Job.STOP).awaitEnd());
+            assertEquals(Decision.PROCEED, SimulatedGuard.ask(cluster.host, new GuardRequest(Job.STOP, false)));
+            assertEquals(CheckState.OK, cluster.guardCheck(cluster.host));
         });
     }
 
