@@ -53,6 +53,7 @@ final class BadDay {
     private static final int MAX_EVENTS = 10;
     private static final int MAX_FILE_CHANGES = 100;
     private static final EtcdVersion INCOMPATIBLE_VERSION = new EtcdVersion(3, 7, 0);
+    private static final long LARGER_QUOTA_BYTES = 3L << 30;
     private static final EtcdVersion PATCH_RELEASE = new EtcdVersion(3, 5, 21);
 
     private final Scheduler scheduler;
@@ -261,7 +262,7 @@ final class BadDay {
             case 4 -> type(host, "etcd-agentctl restart --reboot");
             case 5 -> {
                 if (random.nextBoolean()) {
-                    host.installVersion(PATCH_RELEASE);
+                    host.changeSettings(settings -> settings.withQuota(LARGER_QUOTA_BYTES));
                 }
                 type(host, "etcd-agentctl restart --if-required");
             }
@@ -506,6 +507,7 @@ final class BadDay {
             statistics.record("end: no copy of the data is left");
             return;
         }
+        scheduler.newProcess("deployment").start("upgrade", this::completeUpgrade);
         SimulatedOperator operator = new SimulatedOperator(scheduler, inventory, shell);
         try {
             operator.repair();
@@ -522,6 +524,36 @@ final class BadDay {
         }
         invariants.checkRepaired(operator.dialogue());
         statistics.record(operator.changes() == 0 ? "end: healthy without a command" : "end: healthy after the advice");
+    }
+
+    /**
+     * Installs the new version on the members that an interrupted upgrade has left behind, and restarts them. The product
+     * reports mixed versions, but leaves the choice and the installation of a version to its user.
+     */
+    private void completeUpgrade() {
+        while (true) {
+            scheduler.sleep(Duration.ofSeconds(20), "await mixed versions");
+            for (ServingCluster cluster : etcd.servingClusters()) {
+                List<SimulatedHost> outdated = cluster.hosts().stream()
+                        .flatMap(name -> inventory.find(name).stream())
+                        .filter(host ->
+                                !etcd.node(host.name()).settings().version().equals(PATCH_RELEASE))
+                        .toList();
+                if (outdated.size() < cluster.hosts().size()) {
+                    outdated.stream().filter(host -> !isRolloutRunning(host)).forEach(host -> {
+                        host.installVersion(PATCH_RELEASE);
+                        shell.run(host, "etcd-agentctl restart --if-required --allow-outage");
+                    });
+                }
+            }
+        }
+    }
+
+    private static boolean isRolloutRunning(SimulatedHost host) {
+        return host.agent()
+                .flatMap(agent -> agent.rollouts().active())
+                .filter(rollout -> !rollout.isIdle())
+                .isPresent();
     }
 
     /** Returns whether a host that is not lost has a data directory or a backup with a write of a client. */

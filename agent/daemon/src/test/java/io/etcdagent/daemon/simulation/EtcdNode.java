@@ -183,6 +183,11 @@ final class EtcdNode {
         return lines;
     }
 
+    /** Like {@link #log}, but without the warnings that come and go, so that a reader can follow it by its offset. */
+    List<String> appendOnlyLog() {
+        return List.copyOf(log.lines());
+    }
+
     private void addMismatchWarnings(EtcdData local, List<String> lines) {
         for (Member member : local.membership().members()) {
             network.dial(this, member.peerUrls().get(0))

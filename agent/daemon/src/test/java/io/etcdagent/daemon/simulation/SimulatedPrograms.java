@@ -129,7 +129,7 @@ final class SimulatedPrograms extends ProcessLauncher {
         EtcdNode node = etcd.newStagingNode(host);
         node.configure(settings, new SimulatedDataDirectory(disk, option(argv, "data-dir")));
         disk.find(logFile.toString())
-                .ifPresent(file -> file.write(() -> node.log().stream()
+                .ifPresent(file -> file.write(() -> node.appendOnlyLog().stream()
                         .map(line -> line + "\n")
                         .collect(Collectors.joining())
                         .getBytes(StandardCharsets.UTF_8)));
