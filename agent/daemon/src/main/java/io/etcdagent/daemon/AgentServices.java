@@ -23,7 +23,7 @@ import io.etcdagent.daemon.storage.SandboxMounts;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import java.util.List;
 import java.util.Optional;
@@ -216,15 +216,15 @@ public final class AgentServices {
     }
 
     /** Returns the problems of this agent that a health check of the members does not reveal. */
-    private List<String> localProblems() {
+    private List<Notice> localProblems() {
         Stream<String> problems = Stream.of(
                         cluster.latestView().localMember().flatMap(member -> describeMismatch(member)),
                         tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
                         listenerError.get())
                 .flatMap(Optional::stream);
-        Stream<String> peerUrlProblem = findOutdatedPeerUrl().stream()
-                .flatMap(change -> Stream.of(change.describe(), NextStep.join(PeerUrlChange.NEXT_STEPS)));
-        return Stream.concat(problems, peerUrlProblem).toList();
+        Stream<Notice> peerUrlProblem = findOutdatedPeerUrl().stream()
+                .map(change -> Notice.of(change.describe()).withNext(PeerUrlChange.NEXT_STEPS));
+        return Stream.concat(problems.map(Notice::of), peerUrlProblem).toList();
     }
 
     /**

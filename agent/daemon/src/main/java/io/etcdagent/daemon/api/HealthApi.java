@@ -3,12 +3,15 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.HealthChecks;
 import io.etcdagent.daemon.checks.NodeMonitor;
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.cluster.HealthReporter;
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
+import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.operation.GateCheck;
@@ -77,7 +80,7 @@ public final class HealthApi implements AgentApi.Health {
     private final Guard guard;
     private final Supplier<Optional<LocalNode>> node;
     private final Supplier<DiagnosisReport> diagnostics;
-    private final Supplier<List<String>> nodeWarnings;
+    private final Supplier<List<Notice>> nodeWarnings;
     private final Supplier<List<Notice>> invalidValues;
     private final Time time;
 
@@ -102,7 +105,7 @@ public final class HealthApi implements AgentApi.Health {
             Guard guard,
             Supplier<Optional<LocalNode>> node,
             Supplier<DiagnosisReport> diagnostics,
-            Supplier<List<String>> nodeWarnings,
+            Supplier<List<Notice>> nodeWarnings,
             Supplier<List<Notice>> invalidValues,
             Time time) {
         this.monitor = monitor;
@@ -133,15 +136,12 @@ public final class HealthApi implements AgentApi.Health {
                 .flatMap(Function.identity())
                 .toList();
         CachedDisruption cached = sharedState.disruption();
-        List<Notice> invalid = invalidValues.get();
+        List<Notice> problems = Stream.concat(nodeWarnings.get().stream(), invalidValues.get().stream())
+                .toList();
         RolloutView rollout = rollouts.active().orElse(null);
         HealthReport report = monitor.report(new AdditionalReasons(
                 disruptionReason(cached, staleAfter),
-                Stream.of(
-                                nodeWarnings.get().stream(),
-                                invalid.stream().map(Notice::summary),
-                                HealthChecks.imminentFailures(checks).stream())
-                        .flatMap(Function.identity())
+                Stream.concat(problems.stream().map(Notice::summary), HealthChecks.imminentFailures(checks).stream())
                         .toList(),
                 rollout != null && rollout.kind() == RolloutKind.UPGRADE && rollout.state() == RolloutState.RUNNING));
         DisruptionView disruption = cached.state() instanceof CachedDisruption.State.Present present
@@ -149,8 +149,9 @@ public final class HealthApi implements AgentApi.Health {
                 : null;
 
         Optional<CheckView> otherCluster = clusters.check(report.node().unit().name());
-        // The cached record and rollout of a cluster that has been replaced can never change again.
-        boolean replaced = otherCluster.isPresent() && report.cluster().verdict() == Verdict.UNAVAILABLE;
+        // With two clusters, the record and the rollout may name a host that now belongs to the other one. Without a
+        // cluster, they are left over from a join that was undone.
+        boolean obsolete = otherCluster.isPresent() || report.cluster().id() == null;
         return new HealthReport(
                 report.cluster(),
                 report.members(),
@@ -160,12 +161,12 @@ public final class HealthApi implements AgentApi.Health {
                 // Not passed to the monitor, whose verdicts already account for other clusters.
                 Stream.concat(checks.stream(), otherCluster.stream()).toList(),
                 Stream.concat(
-                                (replaced ? report.next() : nextSteps(report, disruption, rollout)).stream(),
-                                invalid.stream().flatMap(notice -> notice.next().stream()))
+                                (obsolete ? report.next() : nextSteps(report, disruption, rollout)).stream(),
+                                problems.stream().flatMap(notice -> notice.next().stream()))
                         .toList());
     }
 
-    private static List<NextStep> nextSteps(
+    private List<NextStep> nextSteps(
             HealthReport report, @Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
         List<NextStep> steps = new ArrayList<>();
         if (disruption != null) {
@@ -174,18 +175,32 @@ public final class HealthApi implements AgentApi.Health {
         steps.addAll(report.next());
         if (disruption != null
                 && disruption.kind() == OperationKind.STOP
+                && PhaseRules.needsExplicitStart(disruption.kind(), disruption.phase())
                 && disruption.memberId().equals(report.node().memberId())
-                && report.node().unit().isDown()) {
-            // A member that was stopped for maintenance needs no diagnosis.
+                && report.node().unit().isDown()
+                && report.cluster().verdict() != Verdict.UNAVAILABLE) {
+            // A member that was stopped for maintenance needs no diagnosis, but a cluster without a quorum does.
             steps.remove(HealthReporter.diagnoseStep(report.node()));
         }
         if (disruption != null && !disruption.kind().needsExplicitStart()) {
             steps.add(new NextStep("If the operation does not finish", "etcd-agentctl unlock"));
+        } else if (disruption != null && isHostUnreachable(disruption)) {
+            steps.add(new NextStep("If " + disruption.host() + " is permanently lost", "etcd-agentctl unlock")
+                    .onlyIf(NextStep.Condition.HOST_LOST));
         }
         if (rollout != null) {
             steps.add(new NextStep("To see the rollout", "etcd-agentctl rollout"));
         }
         return steps;
+    }
+
+    /** Returns whether the record's host does not even refuse connections, while the cluster has a quorum. */
+    private boolean isHostUnreachable(DisruptionView disruption) {
+        ClusterView cluster = monitor.latest().cluster();
+        return !cluster.servingVoters().isEmpty()
+                && cluster.observations().stream()
+                        .anyMatch(observation -> observation.member().id().hex().equals(disruption.memberId())
+                                && observation.liveness() == Liveness.UNKNOWN);
     }
 
     @Override
