@@ -15,6 +15,8 @@ import java.util.Set;
 public final class PreflightDiagnosis {
 
     private static final Set<Kind> DATA_FINDINGS = Set.of(Kind.NO_DATA, Kind.NO_DATABASE, Kind.WRONG_DATA);
+    private static final Set<String> QUORUM_FINDINGS =
+            Set.of(DiagnosisId.NO_QUORUM.wireName(), DiagnosisId.QUORUM_UNKNOWN.wireName());
 
     private PreflightDiagnosis() {}
 
@@ -26,8 +28,9 @@ public final class PreflightDiagnosis {
         boolean exitQuoted = !report.healthy() && findings.stream().anyMatch(finding -> finding.evidence() != null);
         if (!report.healthy()
                 && preflight.findings().stream().anyMatch(finding -> finding.kind() == Kind.START_BLOCKED)) {
-            // etcd's exit and its missing data are only consequences of the start inhibitor.
-            findings.clear();
+            // etcd's exit and its missing data are only consequences of the start inhibitor. A lost quorum is not, and
+            // this host may have the last backup.
+            findings.removeIf(finding -> !QUORUM_FINDINGS.contains(finding.id()));
         }
         for (PreflightFinding finding : preflight.findings()) {
             switch (finding.severity()) {
