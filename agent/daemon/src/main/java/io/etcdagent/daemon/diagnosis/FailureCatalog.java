@@ -194,7 +194,8 @@ final class FailureCatalog {
                     .explain(
                             "The usual causes are a restored disk snapshot or backup, or a WAL that was truncated or not synced.")
                     .manualStep("If the host or its disk was restored, do not restore another member in the same way.")
-                    .nextStep(ACCEPT_RESTORE)
+                    // An acceptance covers only the listed members.
+                    .nextStep(evidence -> evidence.inMemberList().isUnmet() ? List.of() : List.of(ACCEPT_RESTORE))
                     .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
                     .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")

@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
-import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -43,14 +42,8 @@ final class NextSteps {
                             .optional());
         }
         if (!DiskEvidence.dataPresent(evidence).isUnmet()) {
-            // While the agent verifies a start, it retries automatically and refuses another start.
-            LastOperation operation = evidence.lastOperation().orElse(null);
-            boolean retrying = operation != null
-                    && operation.state() == OperationState.RUNNING
-                    && operation.phase() == Phase.VERIFY
-                    && operation.kind() != OperationKind.REBUILD;
             return List.of(
-                    retrying
+                    isAgentStartingEtcd(evidence)
                             ? new NextStep(
                                     "Wait for the agent to start etcd automatically. To check", "etcd-agentctl status")
                             : new NextStep("Start etcd", START));
@@ -179,7 +172,7 @@ final class NextSteps {
         long healthyVoters = otherMembers.stream()
                 .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
-        if (isRunning(evidence) && !isNeededForQuorum(evidence, list)) {
+        if (isRunning(evidence) && !isNeededForQuorum(evidence, list) && !isAgentStartingEtcd(evidence)) {
             steps.add(new NextStep("Stop etcd", "{stop}"));
         }
         if (cluster.servingVoters().isEmpty()) {
@@ -225,6 +218,15 @@ final class NextSteps {
         return new NextStep(purpose, "etcd-agentctl rebuild --dry-run")
                 .on(Scope.LATEST_DATA)
                 .onlyIf(Condition.QUORUM_LOST);
+    }
+
+    /** While the agent verifies a start, it refuses another start and undoes a manual stop within seconds. */
+    private static boolean isAgentStartingEtcd(Evidence evidence) {
+        return evidence.lastOperation()
+                .filter(operation -> operation.state() == OperationState.RUNNING
+                        && operation.phase() == Phase.VERIFY
+                        && operation.kind() != OperationKind.REBUILD)
+                .isPresent();
     }
 
     private static boolean isRunning(Evidence evidence) {
