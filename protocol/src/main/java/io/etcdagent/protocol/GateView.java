@@ -49,6 +49,10 @@ public record GateView(
         return new GateView(name, hard, passed, evidence, advice, next, overridden, retryWith, causedBy);
     }
 
+    public GateView withNext(List<NextStep> steps) {
+        return new GateView(name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy);
+    }
+
     public GateView withCause(GateId cause) {
         return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName());
     }

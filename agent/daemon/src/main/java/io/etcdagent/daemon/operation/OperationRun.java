@@ -401,8 +401,7 @@ public final class OperationRun {
     public Optional<Disruption> findRecord() throws CoordinationException {
         record = disruptionRecord
                 .read()
-                .filter(stored ->
-                        isOwned(stored) || isReplacedMember(stored.disruption().memberId()))
+                .filter(stored -> isOwned(stored) || isForReplacedMember(stored.disruption()))
                 .orElse(null);
         return Optional.ofNullable(record).map(StoredDisruption::disruption);
     }
@@ -422,10 +421,12 @@ public final class OperationRun {
         return unfinished == null ? held.isKeepingMemberDown() : unfinished.needsExplicitStart();
     }
 
-    private boolean isReplacedMember(String memberId) {
+    private boolean isForReplacedMember(Disruption disruption) {
+        String memberId = disruption.memberId();
         JoinPlan join = checkpoint.join();
+        // After a switch to another cluster, the node has a different member ID than the checkpoint.
         return join == null
-                ? memberId.equals(checkpoint.memberId())
+                ? memberId.equals(checkpoint.memberId()) || node.owns(disruption)
                 : join.deadMember()
                         .filter(member -> member.id().equals(memberId))
                         .isPresent();

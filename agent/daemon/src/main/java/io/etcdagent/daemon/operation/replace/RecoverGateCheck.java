@@ -25,6 +25,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
@@ -160,8 +161,36 @@ final class RecoverGateCheck implements OperationGates {
                     ? GateView.pass(
                             GateId.MEMBER_DEAD, "The local member belongs to the old cluster, which has no quorum.")
                     : gate);
+            if (Gate.containsOnly(GateId.NO_ALARM, Gate.failed(gates)) && hasOnlyNoSpaceAlarms(rebuiltView)) {
+                gates.replaceAll(gate -> gate.is(GateId.NO_ALARM) ? gate.withNext(clearAlarmSteps(rebuiltView)) : gate);
+            }
         }
         return gates;
+    }
+
+    private static boolean hasOnlyNoSpaceAlarms(ClusterView cluster) {
+        return !cluster.alarms().isEmpty()
+                && cluster.alarms().stream().allMatch(alarm -> alarm.kind().equals("NOSPACE"));
+    }
+
+    /**
+     * Returns the steps that clear the alarm in the cluster to be joined, which a diagnosis on this host does not cover.
+     * Clearing it requires every listed member, and this host no longer has the data of its former one.
+     */
+    private List<NextStep> clearAlarmSteps(ClusterView cluster) {
+        String servingHost = cluster.servingVoters().get(0).hostName();
+        List<NextStep> steps = new ArrayList<>();
+        localEtcd
+                .configuredMember()
+                .flatMap(configured ->
+                        configured.findIn(cluster.members().orElseThrow()).entry())
+                .filter(member -> !cluster.isServing(member))
+                .ifPresent(member -> steps.add(new NextStep(
+                                "To remove the former member of this host, which blocks the cleanup",
+                                "etcdctl member remove " + member.id().hex())
+                        .on(servingHost)));
+        steps.add(new NextStep("To clear the alarm", "etcd-agentctl alarms clear").on(servingHost));
+        return steps;
     }
 
     private List<GateView> evaluate(
