@@ -113,12 +113,14 @@ abstract class ReplacementProcedure implements ResumableProcedure {
         return run.undo(reason);
     }
 
-    /** Replaces the summary of an undone operation, which would otherwise claim that nothing was changed. */
+    /** Reports a failure even if a gate has refused the operation, because a refusal promises that nothing changed. */
     private OperationResult withEtcdDown(OperationResult result, UnsafeStartException cause) {
-        String summary = kind().displayName() + " " + result.state().wireName() + ". etcd was stopped and stays down.";
-        return result.withNotice(
-                new Notice(summary, result.notice().details(), result.notice().next())
-                        .withDetail("Cannot start etcd safely: " + cause.getMessage())
-                        .withNext("After fixing the cause", "etcd-agentctl start"));
+        OperationState state = result.state() == OperationState.REFUSED ? OperationState.FAILED : result.state();
+        String summary = kind().displayName() + " " + state.wireName() + ". etcd was stopped and stays down.";
+        Notice notice = new Notice(
+                        summary, result.notice().details(), result.notice().next())
+                .withDetail("Cannot start etcd safely: " + cause.getMessage())
+                .withNext("After fixing the cause", "etcd-agentctl start");
+        return new OperationResult(state, notice, result.gates(), result.unfinished(), null, false);
     }
 }
