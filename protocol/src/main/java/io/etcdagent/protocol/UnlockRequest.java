@@ -23,7 +23,8 @@ public record UnlockRequest(String operation, String reason, boolean force) {
     /** Returns the step that removes the record without the agent on the given host. */
     public static NextStep forceStep(String operation, String host) {
         return new NextStep(
-                        "If " + NextStep.sanitizeName(host) + " or its agent is permanently lost",
+                        "If " + NextStep.sanitizeName(host)
+                                + " or its agent is permanently lost, or its disk was replaced",
                         command(operation) + " --force --reason 'host lost'")
                 .onlyIf(NextStep.Condition.HOST_LOST);
     }
