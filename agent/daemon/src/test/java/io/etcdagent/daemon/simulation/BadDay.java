@@ -300,8 +300,10 @@ final class BadDay {
                 if (justified) {
                     note("the peer URL of " + host.name() + " changes");
                     invariants.onTampering(host);
-                    host.changeSettings(
-                            settings -> settings.withPeerUrl(URI.create("http://" + host.name() + ":2381")));
+                    String peerUrl = "http://" + host.name() + ":2381";
+                    host.changeSettings(settings -> settings.withPeerUrl(URI.create(peerUrl))
+                            .withInitialCluster(settings.initialCluster()
+                                    .replace(settings.peerUrl().toString(), peerUrl)));
                 }
                 type(host, "etcd-agentctl update-peer-url");
             }
@@ -440,9 +442,16 @@ final class BadDay {
                 invariants.onFault(fault, host);
                 host.wipeData();
             }
-            case DISK_WIPED -> host.wipeDisk();
+            case DISK_WIPED -> {
+                inventory.recordDiskReplacement(host, terminals.now());
+                host.wipeDisk();
+            }
             case DATA_ROLLED_BACK -> Optional.ofNullable(diskImages.get(host)).ifPresent(host::restoreDataImage);
-            case DISK_ROLLED_BACK -> Optional.ofNullable(diskImages.get(host)).ifPresent(host::restoreDiskImage);
+            case DISK_ROLLED_BACK ->
+                Optional.ofNullable(diskImages.get(host)).ifPresent(image -> {
+                    inventory.recordDiskReplacement(host, terminals.now());
+                    host.restoreDiskImage(image);
+                });
             case DATA_DISK_FULL -> host.fillDisk(Area.DATA);
             case STATE_DISK_FULL -> host.fillDisk(Area.STATE);
             case HOST_LOST -> lose(host);
@@ -507,7 +516,7 @@ final class BadDay {
             statistics.record("end: no copy of the data is left");
             return;
         }
-        scheduler.newProcess("deployment").start("upgrade", this::completeUpgrade);
+        scheduler.newProcess("deployment").start("upgrade", this::alignVersions);
         SimulatedOperator operator = new SimulatedOperator(scheduler, inventory, shell);
         try {
             operator.repair();
@@ -527,25 +536,31 @@ final class BadDay {
     }
 
     /**
-     * Installs the new version on the members that an interrupted upgrade has left behind, and restarts them. The product
-     * reports mixed versions, but leaves the choice and the installation of a version to its user.
+     * Brings the members to one version after an interrupted upgrade or a start with a wrong version. The product reports
+     * mixed versions, but leaves the choice and the installation of a version to its user.
      */
-    private void completeUpgrade() {
+    private void alignVersions() {
         while (true) {
             scheduler.sleep(Duration.ofSeconds(20), "await mixed versions");
             for (ServingCluster cluster : etcd.servingClusters()) {
-                List<SimulatedHost> outdated = cluster.hosts().stream()
-                        .flatMap(name -> inventory.find(name).stream())
-                        .filter(host ->
-                                !etcd.node(host.name()).settings().version().equals(PATCH_RELEASE))
-                        .toList();
-                if (outdated.size() < cluster.hosts().size()) {
-                    outdated.stream().filter(host -> !isRolloutRunning(host)).forEach(host -> {
-                        host.installVersion(PATCH_RELEASE);
-                        shell.run(host, "etcd-agentctl restart --if-required --allow-outage");
-                    });
-                }
+                cluster.hosts().stream()
+                        .map(this::runningVersion)
+                        .max(Comparator.comparing((EtcdVersion version) -> !version.equals(INCOMPATIBLE_VERSION))
+                                .thenComparing(Comparator.naturalOrder()))
+                        .ifPresent(target -> cluster.hosts().forEach(name -> restartWithVersion(name, target)));
             }
+        }
+    }
+
+    private EtcdVersion runningVersion(String host) {
+        return etcd.node(host).settings().version();
+    }
+
+    private void restartWithVersion(String name, EtcdVersion version) {
+        SimulatedHost host = inventory.find(name).orElseThrow();
+        if (!runningVersion(name).equals(version) && !isRolloutRunning(host)) {
+            host.installVersion(version);
+            shell.run(host, "etcd-agentctl restart --if-required --allow-outage");
         }
     }
 

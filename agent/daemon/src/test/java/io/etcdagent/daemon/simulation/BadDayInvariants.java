@@ -125,6 +125,9 @@ final class BadDayInvariants {
                 onTampering(host);
             }
             case DATA_DELETED, DATA_WIPED, DISK_WIPED -> {
+                // A process that has been started but has not read its data yet is a start without data.
+                historyBroken |=
+                        fault != Fault.DISK_WIPED && etcd.node(host.name()).phase() == EtcdNode.Phase.BOOTING;
                 dataDestroyed = true;
                 onTampering(host);
             }

@@ -1,9 +1,12 @@
 package io.etcdagent.daemon.simulation;
 
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
@@ -15,6 +18,7 @@ final class Inventory {
 
     private final List<SimulatedHost> hosts;
     private final Set<String> lostHosts = new HashSet<>();
+    private final Map<String, Instant> diskReplacements = new HashMap<>();
     private final Function<String, SimulatedHost> provisioner;
 
     /**
@@ -55,6 +59,14 @@ final class Inventory {
         } else {
             lostHosts.remove(host.name());
         }
+    }
+
+    void recordDiskReplacement(SimulatedHost host, Instant time) {
+        diskReplacements.put(host.name(), time);
+    }
+
+    boolean wasDiskReplacedSince(String name, Instant time) {
+        return diskReplacements.getOrDefault(name, Instant.MIN).isAfter(time);
     }
 
     /** Adds a new host, unless there are too many already. */

@@ -425,11 +425,13 @@ final class SimulatedHost {
         changeSettings(settings -> settings.withVersion(version));
     }
 
-    /** Reverts {@link #setForceNewCluster} and the installation of another minor version. */
+    /** Reverts {@link #setForceNewCluster}, and the installation of another minor version unless the data requires it. */
     void repairSettings() {
-        changeSettings(settings -> settings.withForceNewCluster(false)
-                .withVersion(
-                        settings.version().minor() == initialVersion.minor() ? settings.version() : initialVersion));
+        NodeSettings installed = unit.settings().withForceNewCluster(false);
+        NodeSettings reverted = installed.withVersion(initialVersion);
+        boolean keepVersion = installed.version().minor() == initialVersion.minor()
+                || data().filter(data -> Bootstrap.isTooOld(reverted, data)).isPresent();
+        changeSettings(settings -> keepVersion ? installed : reverted);
     }
 
     boolean isInFirstBoot() {

@@ -8,6 +8,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -243,8 +244,10 @@ final class SimulatedOperator {
         if (command instanceof Command.Unlock unlock) {
             return reports.values().stream()
                     .flatMap(report -> Stream.ofNullable(report.disruption()))
-                    .anyMatch(record ->
-                            record.operation().equals(unlock.request().operation()) && inventory.isLost(record.host()));
+                    .anyMatch(record -> record.operation()
+                                    .equals(unlock.request().operation())
+                            && (inventory.isLost(record.host())
+                                    || inventory.wasDiskReplacedSince(record.host(), Instant.parse(record.since()))));
         }
         if (command instanceof Command.Operation operation) {
             String subject = operation.request().member();
