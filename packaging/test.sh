@@ -110,7 +110,7 @@ job_fetch() {
 
 job_tests() { run_tests 3.5 "$@"; }
 # Also checks that the simulation detects each safety mutation.
-job_all-tests() { run_tests 3.5 -DexcludedGroups=none -Dsimulation.rules=all '-Dfailsafe.excludes=**/*$*,**/FaultMatrixIT.java' "$@"; }
+job_all-tests() { run_tests 3.5 -DexcludedGroups=none -Dsimulation.rules=all -Dsimulation.long=true '-Dfailsafe.excludes=**/*$*,**/FaultMatrixIT.java' "$@"; }
 
 job_faults() {
     tree=$out/packages

@@ -385,7 +385,7 @@ class AgentSimulationTest {
 
     @Test
     void randomFaults_preserveInvariantsAndConverge() {
-        Scheduler.runMany(300, AgentSimulationTest::randomFaultsScenario);
+        Scheduler.runMany(Scheduler.longRuns(300), AgentSimulationTest::randomFaultsScenario);
     }
 
     /** Gives a restart a reason to abort after it has created its record. Random faults rarely hit this window. */
@@ -414,7 +414,7 @@ class AgentSimulationTest {
     @Test
     @Tag("long")
     void restart_faultBeforeStop_preservesInvariants() {
-        Scheduler.runMany(20, AgentSimulationTest::abortedRestartScenario);
+        Scheduler.runMany(Scheduler.longRuns(20), AgentSimulationTest::abortedRestartScenario);
     }
 
     /** An agent is frozen just before its stop until it has lost the lock, so that only its record excludes others. */
@@ -512,7 +512,7 @@ class AgentSimulationTest {
 
     @Test
     void harmfulStart_isRefusedUntilRepaired() {
-        Scheduler.runMany(40, AgentSimulationTest::unsafeStartScenario);
+        Scheduler.runMany(Scheduler.longRuns(40), AgentSimulationTest::unsafeStartScenario);
     }
 
     private static void await(Scheduler scheduler, BooleanSupplier condition, String description) {
@@ -524,7 +524,7 @@ class AgentSimulationTest {
 
     @Test
     void restart_rareFaults_memberRecovers() {
-        Scheduler.runMany(20, AgentSimulationTest::rareFaultsScenario);
+        Scheduler.runMany(Scheduler.longRuns(20), AgentSimulationTest::rareFaultsScenario);
     }
 
     /** The agent crashes before the stop, and every systemctl call fails after it has restarted. */

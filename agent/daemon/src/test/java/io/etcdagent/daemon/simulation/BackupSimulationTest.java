@@ -169,7 +169,7 @@ class BackupSimulationTest {
     }
 
     private static void assertOneBackupPerInterval(Fault fault) {
-        Scheduler.runMany(10, scheduler -> {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             for (int count = 1; count <= 4; count++) {
                 cluster.awaitBackupStarted();
@@ -220,7 +220,7 @@ class BackupSimulationTest {
 
     @Test
     void backup_diskSpaceFreed_resumes() {
-        Scheduler.runMany(10, scheduler -> {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.awaitBackupStarted();
             cluster.awaitBackupCount(1);
@@ -281,7 +281,7 @@ class BackupSimulationTest {
     /** If one host took every backup, the loss of its disk would destroy them all. */
     @Test
     void backup_alternatesBetweenFollowers() {
-        Scheduler.runMany(10, scheduler -> {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             for (int count = 1; count <= 4; count++) {
                 cluster.awaitBackupStarted();
@@ -313,7 +313,7 @@ class BackupSimulationTest {
 
     @Test
     void backup_noQuorum_waitsUntilQuorumReturns() {
-        Scheduler.runMany(10, scheduler -> {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.awaitBackupStarted();
             cluster.awaitBackupCount(1);

@@ -488,7 +488,7 @@ class OperationSimulationTest {
 
     @Test
     void operation_faultAtFileChange_reachesGoal() {
-        Scheduler.runMany(20, OperationSimulationTest::crashScenario);
+        Scheduler.runMany(Scheduler.longRuns(20), OperationSimulationTest::crashScenario);
     }
 
     @Test

@@ -237,6 +237,14 @@ final class Scheduler {
         }
     }
 
+    /**
+     * Returns the number of runs for an expensive scenario: the given one if the system property {@code simulation.long}
+     * is true, and otherwise a fifth of it, which keeps the default test run short.
+     */
+    static int longRuns(int runs) {
+        return Boolean.getBoolean("simulation.long") ? runs : Math.max(1, runs / 5);
+    }
+
     /** Runs an action with the agents' log level raised to WARNING, because logging dominates the cost of a run. */
     static void runQuietly(Runnable work) {
         Level previousLevel = AGENT_LOGGER.getLevel();
