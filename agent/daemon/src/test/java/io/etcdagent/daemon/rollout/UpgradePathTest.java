@@ -2,6 +2,7 @@ package io.etcdagent.daemon.rollout;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -57,6 +58,17 @@ final class UpgradePathTest {
         assertFalse(UpgradePath.check(
                         version("3.7.4"), cluster("3.6.17").downgradeEnabled(2).cluster())
                 .passed());
+    }
+
+    @Test
+    void check_learner_failsUnlessItRunsTarget() {
+        ClusterFixture cluster = cluster("3.6.17").learner(4).version(4, "3.6.17");
+        EtcdVersion target = version("3.7.4");
+
+        assertFalse(UpgradePath.check(target, cluster.cluster()).passed());
+        assertTrue(
+                UpgradePath.check(target, cluster.version(4, "3.7.4").cluster()).passed());
+        assertFalse(UpgradePath.check(target, cluster.unreachable(4).cluster()).passed());
     }
 
     @Test
