@@ -58,6 +58,7 @@ public final class UpgradeSteps {
     private final Time time;
 
     private @Nullable Wait backupWait;
+    private @Nullable String backupTaskId;
     private @Nullable Wait clusterVersionWait;
 
     public UpgradeSteps(
@@ -111,16 +112,22 @@ public final class UpgradeSteps {
     /** The backup runs on its own thread, because it can take longer than the watchdog allows. */
     private Rollout advanceBackup(Rollout rollout, RolloutMemberView localMember) {
         Wait wait = backupWait;
-        if (wait == null || !isCurrent(wait, rollout)) {
+        BackupTask task = backups.view().task();
+        // An operator's later request replaces the task, and its result says nothing about this backup.
+        if (wait == null
+                || !isCurrent(wait, rollout)
+                || task == null
+                || !task.id().equals(backupTaskId)) {
             try {
-                backups.submit(new BackupRequest(false));
+                task = Objects.requireNonNull(
+                        backups.submit(new BackupRequest(false)).task());
             } catch (RequestRefusedException e) {
                 return fail(rollout, localMember, e.notice().asCauseOf("Cannot create a backup."));
             }
             wait = new Wait(rollout.authorization(), time.after(BACKUP_TIMEOUT));
             backupWait = wait;
+            backupTaskId = task.id();
         }
-        BackupTask task = Objects.requireNonNull(backups.view().task());
         if (task.state() == OperationState.RUNNING && !wait.deadline().isExpired()) {
             return rollout.withBackup(new UpgradeBackup(localMember.name(), null))
                     .withMember(Rollout.withState(
@@ -129,7 +136,7 @@ public final class UpgradeSteps {
                             Notice.of("Creating a backup."),
                             time.timestamp()));
         }
-        Optional<Path> file = backups.lastRequestedFile().filter(ignored -> task.state() == OperationState.SUCCEEDED);
+        Optional<Path> file = task.state() == OperationState.SUCCEEDED ? backups.lastRequestedFile() : Optional.empty();
         if (file.isPresent()) {
             return rollout.withBackup(
                     new UpgradeBackup(localMember.name(), file.get().toString()));
