@@ -15,10 +15,12 @@ import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.V2Data;
+import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import java.io.IOException;
+import java.nio.file.NoSuchFileException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -132,20 +134,13 @@ public final class UpgradeCheck {
     }
 
     private List<GateView> checkV2Data(EtcdSettings settings) throws IOException {
-        Deadline deadline = time.after(WAL_READ_TIMEOUT);
-        MemberFiles files = MemberFiles.of(
-                settings.dataDirectory().value(),
-                Optional.of(settings.walDirectory().value()));
-        V2Data data = V2Data.read(files, LockTable.system(), () -> {
-            if (deadline.isExpired()) {
-                throw new IOException("reading the WAL took more than " + WAL_READ_TIMEOUT.toSeconds() + " s");
-            }
-        });
+        V2Data data = readV2Data(settings);
         List<GateView> failures = new ArrayList<>();
         if (data.hasKeys()) {
             failures.add(v2Failure(
                     "The latest snapshot has v2 keys, users or roles, with which etcd 3.6 does not start.",
-                    "Move them to the v3 API and delete them. Then turn the v2 API off and " + FORCE_SNAPSHOT));
+                    "Move them to the v3 API, and delete them and their directories (ETCDCTL_API=2 etcdctl rm --recursive). Then turn the v2 API off and "
+                            + FORCE_SNAPSHOT));
         } else if (data.hasRequests()) {
             failures.add(v2Failure(
                     "The WAL has v2 requests, on which etcd 3.6 panics. etcd 3.4 also logs one for each request to /health.",
@@ -158,6 +153,25 @@ public final class UpgradeCheck {
                     "Once all v2 keys are deleted, remove enable-v2 (ETCD_ENABLE_V2) and restart the members."));
         }
         return failures;
+    }
+
+    private V2Data readV2Data(EtcdSettings settings) throws IOException {
+        Deadline deadline = time.after(WAL_READ_TIMEOUT);
+        WalSummary.TimeLimit limit = () -> {
+            if (deadline.isExpired()) {
+                throw new IOException("reading the WAL took more than " + WAL_READ_TIMEOUT.toSeconds()
+                        + " s; a lower snapshot-count shortens it");
+            }
+        };
+        MemberFiles files = MemberFiles.of(
+                settings.dataDirectory().value(),
+                Optional.of(settings.walDirectory().value()));
+        try {
+            return V2Data.read(files, LockTable.system(), limit);
+        } catch (NoSuchFileException e) {
+            // etcd purges old snapshots and WAL segments every 30 seconds.
+            return V2Data.read(files, LockTable.system(), limit);
+        }
     }
 
     private static GateView v2Failure(String evidence, String remedy) {
