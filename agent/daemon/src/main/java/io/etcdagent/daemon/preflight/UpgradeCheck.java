@@ -187,7 +187,11 @@ public final class UpgradeCheck {
         return compareMembers(stored, cluster.members().map(MemberList::members).orElse(List.of()));
     }
 
-    /** Up to etcd 3.5, the member list comes from the v2 store, so errors in the database file go unnoticed. */
+    /**
+     * Up to etcd 3.5, the member list comes from the v2 store, so errors in the database file go unnoticed. A member's
+     * entry is rewritten when it starts, but only on the members that already run a fixed release. The upgrade to that
+     * release is therefore not enough.
+     */
     static List<GateView> compareMembers(List<StoredMember> stored, List<Member> live) {
         Map<String, StoredMember> remaining = new TreeMap<>();
         stored.forEach(member -> remaining.put(member.id(), member));
@@ -203,10 +207,13 @@ public final class UpgradeCheck {
         remaining.keySet().forEach(id -> differences.add("the removed member " + id + " is present"));
         return differences.isEmpty()
                 ? List.of()
-                : List.of(GateView.fail(
-                                GateId.STORED_MEMBERS,
-                                "etcd 3.6 would use the member list in the database file, in which "
-                                        + String.join(", ", differences) + ".")
-                        .withRemedy("Upgrade to the latest release of etcd 3.5 first, which repairs the list."));
+                : List.of(
+                        GateView.fail(
+                                        GateId.STORED_MEMBERS,
+                                        "etcd 3.6 would use the member list in the database file, in which "
+                                                + String.join(", ", differences) + ".",
+                                        RESTART_MEMBERS)
+                                .withRemedy(
+                                        "Once all members run the latest release of etcd 3.5, restart them again to repair the list."));
     }
 }

@@ -31,6 +31,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -39,6 +40,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -162,7 +164,7 @@ public final class HostChecks {
         return members.stream().allMatch(member -> results.containsKey(member.id()));
     }
 
-    /** Lists each finding once, with the members on whose hosts it was made. */
+    /** Lists each finding once, grouped by gate, with the members on whose hosts it was made. */
     private static List<GateView> merge(List<RolloutMemberView> members, Map<String, List<GateView>> results) {
         GateView noResult = GateView.fail(
                         GateId.EVERY_HOST_CHECKED,
@@ -181,6 +183,7 @@ public final class HostChecks {
                     GateId.EVERY_HOST_CHECKED, "The hook, settings and data of every host are ready for the upgrade."));
         }
         return namesByFinding.entrySet().stream()
+                .sorted(Comparator.comparing(entry -> entry.getKey().name()))
                 .map(entry -> onHosts(entry.getKey(), entry.getValue()))
                 .toList();
     }
@@ -194,7 +197,7 @@ public final class HostChecks {
                 finding.name(),
                 true,
                 false,
-                String.join(", ", names) + ": " + finding.evidence(),
+                names.stream().sorted().collect(Collectors.joining(", ")) + ": " + finding.evidence(),
                 finding.remedy(),
                 steps,
                 false,
