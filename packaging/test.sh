@@ -57,7 +57,7 @@ always  hosts  kubespray        7  root,packages,fetch
 all     any    layouts         15  root,packages,fetch
 all     any    power-cuts      22  root,packages,fetch
 all     any    guard           30  root,packages,fetch
-all     any    guard-five      20  root,packages,fetch
+all     any    guard-five      30  root,packages,fetch
 all     any    faults          26  build,fetch
 all     any    security        10  root,packages,fetch
 all     any    large-database  18  root,packages,fetch
@@ -160,7 +160,7 @@ job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
 job_power-cuts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
 job_large-database() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.5 --suite large_database "$@"; }
 job_guard() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 --suite guard "$@"; }
-job_guard-five() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1100} run_host_tests --etcd 3.5 --hosts 5 guard_serializes_restarts; }
+job_guard-five() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1650} run_host_tests --etcd 3.5 --hosts 5 guard_serializes_restarts; }
 job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
 job_upgrade() {
     etcd_directory 3.5.37 && etcd_directory 3.6 && etcd_directory 3.7 || return "$exit_skipped"

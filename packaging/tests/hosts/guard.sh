@@ -12,9 +12,10 @@ scenario_guard_serializes_restarts() {
     local round stalls=()
     assert for_each_host enable_guard || return 1
     for ((round = 1; round <= guard_rounds; round++)); do
-        assert for_each_host restart_etcd && assert await 120 is_lock_free && assert verify_report "${cluster_hosts[@]}" || return 1
+        assert for_each_host restart_etcd && assert verify_report "${cluster_hosts[@]}" && assert await 120 is_lock_free || return 1
         stalls+=("$(awk '$1 == "stall" { print $2 }' <<<"$report")")
     done
+    # The writers repeat a write on another member after 50 ms, so a write that a leadership transfer drops is no stall.
     log "    longest write stall of each round, in ms: $(printf '%s\n' "${stalls[@]}" | sort -n | xargs)"
     # The second job is queued while the agent verifies the first.
     expected_down=("${cluster_hosts[@]}")
