@@ -323,7 +323,7 @@ final class RolloutFormatter {
                 lines.addAll(gates);
             }
             List<NextStep> memberSteps = NoticeLayout.remedySteps(member.gates());
-            if (!memberSteps.isEmpty()) {
+            if (!memberSteps.isEmpty() && !hasFailureDetails(rollout)) {
                 lines.add("Suggested steps on " + formatMemberName(member) + ':');
                 lines.addAll(NoticeLayout.indent(
                         memberSteps.stream().map(NextStep::text).distinct().toList()));
