@@ -162,9 +162,10 @@ job_large-database() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests 
 job_guard() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 --suite guard "$@"; }
 job_guard-five() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1650} run_host_tests --etcd 3.5 --hosts 5 guard_serializes_restarts; }
 job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
+# On the first run, building each of these versions takes about 4 minutes of the timeout.
 job_upgrade() {
     etcd_directory 3.5.37 && etcd_directory 3.6 && etcd_directory 3.7 || return "$exit_skipped"
-    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 --suite upgrade "$@"
+    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-450} run_host_tests --etcd 3.4 --suite upgrade "$@"
 }
 job_membership-3.4() { run_host_tests --etcd 3.4 --hosts 1 --suite membership "$@"; }
 job_membership-3.7() { run_host_tests_with 3.7 --hosts 1 --suite membership "$@"; }

@@ -115,11 +115,14 @@ print_host_state() {
     done
 }
 
-# Replaces all hosts, so that a failed scenario does not affect the next one.
+# recreate_hosts [COMMAND…]: replaces all hosts, so that a failed scenario does not affect the next one. The command
+# runs for each host before it boots.
+# shellcheck disable=SC2120 # scenarios pass the command
 recreate_hosts() {
     local name
     for name in $(all_hosts); do host_destroy "$name"; done
-    cluster_create "$layout" "$((count < 3 ? 3 : count))" "$etcd_binaries" && cluster_boot && for_each_host install_agent && await_idle_cluster
+    cluster_create "$layout" "$((count < 3 ? 3 : count))" "$etcd_binaries" && for_each_host "${@:-true}" && cluster_boot &&
+        for_each_host install_agent && await_idle_cluster
 }
 
 main() {

@@ -1,39 +1,44 @@
 # shellcheck shell=bash
-# Host scenarios that upgrade etcd. Sourced after long.sh, whose conventions apply. Each starts with Debian's etcd 3.4.
+# Host scenarios that upgrade etcd. Sourced after long.sh, whose conventions apply. Each trap is first reproduced with
+# etcd alone, then refused, and then fixed as the refusal suggests.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
 # Debian's 3.5.16 is too old to be upgraded to 3.6.
 recent_3_5=3.5.37
 
-scenario_upgrade_with_faulty_hooks() {
-    local old first second
-    assert prepare_upgrade 3.4 3.5 "$recent_3_5" 3.6 || return 1
+scenario_upgrade_with_wrong_version_installed() {
+    local old
+    assert start_from 3.4 && assert provide_archives 3.4 3.5 3.6 || return 1
     old=$(release 3.4)
-    first=$(first_follower)
-    assert faulty_hook_pauses "$first" true "runs etcd $old after its restart" && assert exits_with 0 ctl host1 rollout abort &&
-        assert faulty_hook_pauses "$first" "exec $archive_hook $(release 3.5)" "runs etcd $(release 3.5) after its restart" &&
-        assert revert_upgrade "$old" || return 1
-    assert faulty_hook_pauses "$first" "exec $archive_hook $(release 3.6)" 'unsafe to start' && assert reinstall_on "$first" "$old" &&
-        assert revert_upgrade "$old" || return 1
-    # The hook works on the first member, and dies on the second after it has removed etcd.
-    assert faulty_hook_pauses '' "[ \$(hostname) = $first ] || { rm /usr/bin/etcd; exit 1; }; exec $archive_hook \$1" 'exit status 1' || return 1
-    second=$(sed -n "s/.*to reinstall $old as root, run on \([a-z0-9]*\):.*/\1/p" <<<"$output")
-    expected_down=("$first" "$second")
-    assert [ "$(running_version "$first")" = "$recent_3_5" ] && assert reinstall_on "$second" "$old" && assert revert_upgrade "$old"
+    assert faulty_hook_pauses "$recent_3_5" true "runs etcd $old after its restart" && assert exits_with 0 ctl host1 rollout abort &&
+        assert verify_report "$failed_host" || return 1
+    assert faulty_hook_pauses "$recent_3_5" "exec $archive_hook $(release 3.5)" "runs etcd $(release 3.5) after its restart" &&
+        assert await 60 health_mentions host1 'different etcd versions' && assert revert_upgrade "$old" && assert verify_report "$failed_host" || return 1
+    assert faulty_hook_pauses "$recent_3_5" "exec $archive_hook $(release 3.6)" 'unsafe to start' || return 1
+    expected_down=("$failed_host")
+    assert reinstall_on "$failed_host" "$old" && assert revert_upgrade "$old"
 }
 
 scenario_upgrade_through_all_versions() {
-    local version lease
-    # The observer requests /health, which etcd 3.4 logs as a v2 request. A snapshot must cover those before 3.6.
-    assert prepare_upgrade "$recent_3_5" 3.6 3.7 && assert for_each_host append_setting ETCD_SNAPSHOT_COUNT=500 || return 1
-    expected_down=("${cluster_hosts[@]}")
-    for version in "$recent_3_5" 3.6 3.7; do
-        assert upgrade_to "$version" && assert output_contains 'point of no return' && assert output_contains "the cluster version is ${version:0:3}." || return 1
-        log "$output"
-        [[ $output =~ Backup\ on\ ([a-z0-9]+):\ (/[^[:space:]]+) ]] || fail "no backup is named: $output" || return 1
-        assert exits_with 0 ctl "${BASH_REMATCH[1]}" db check --file "${BASH_REMATCH[2]}" || return 1
-    done
-    assert upgrade_to 3.7 && assert output_contains 'all members were skipped' && assert hashes_are_equal &&
+    local lease
+    assert start_from 3.4 && assert provide_archives 3.6 3.7 && assert provide_packages "$recent_3_5" || return 1
+    assert plain_etcd_fails_on_skipped_version && assert upgrade_is_refused 3.6 'would skip a minor version' || return 1
+
+    # After an outage the observer requests /health, which etcd 3.4 logs as a v2 request. A snapshot must cover those before 3.6.
+    assert for_each_host append_setting ETCD_SNAPSHOT_COUNT=50 && assert upgrade_to "$recent_3_5" install-etcd-package || return 1
+    assert exits_with 0 on_host host1 journalctl -u 'etcd-agent-hook@*' && assert output_contains 'policy-rc.d returned 101' &&
+        assert [ ! -e "$(host_root host1)/usr/sbin/policy-rc.d" ] || return 1
+
+    assert for_each_host remove_setting ETCD_SNAPSHOT_COUNT && assert append_setting DAEMON_ARGS=--experimental-initial-corrupt-check host3 &&
+        assert append_setting ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL=5s host2 && assert upgrade_to 3.6 || return 1
+
+    assert plain_etcd_fails host3 3.7 'flag provided but not defined' --experimental-initial-corrupt-check &&
+        assert upgrade_is_refused 3.7 'host3: etcd 3.7 rejects --experimental-initial-corrupt-check' 'InitialCorruptCheck=true to feature-gates' \
+            'host2: etcd 3.7 ignores ETCD_EXPERIMENTAL_WATCH' ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL || return 1
+    assert sed -i 's/experimental-initial-corrupt-check/feature-gates=InitialCorruptCheck=true/; s/^ETCD_EXPERIMENTAL_/ETCD_/' \
+        "$(host_root host2)$(settings_file)" "$(host_root host3)$(settings_file)" && assert upgrade_to 3.7 || return 1
+
+    assert exits_with 0 upgrade 3.7 && assert output_contains 'all members were skipped' && assert hashes_are_equal &&
         assert upgrade_is_refused 3.6 'downgrade procedure' || return 1
     # etcd 3.7 omits the lease from a keys-only response.
     lease=$(etcdctl_with_long_timeout host1 lease grant 600 | awk '{ print $2 }')
@@ -44,33 +49,36 @@ scenario_upgrade_through_all_versions() {
         assert etcdctl_with_long_timeout host1 downgrade cancel >/dev/null
 }
 
-# A trap that needs no peers is first reproduced with etcd alone, on a copy of a member's data.
-scenario_upgrade_refuses_known_traps() {
+scenario_upgrade_refuses_v2_data_and_hidden_learners() {
     local name
-    assert prepare_upgrade 3.5 "$recent_3_5" 3.6 3.7 || return 1
-    assert upgrade_is_refused 3.6 'would skip a minor version' && assert verify_report || return 1
-
-    assert for_each_host append_setting ETCD_ENABLE_V2=true && assert upgrade_to 3.5 || return 1
-    assert v2_request PUT && assert plain_etcd_fails host1 3.6 'disallowed v2 WAL' && assert verify_report "${cluster_hosts[@]}" &&
-        assert upgrade_is_refused 3.6 'WAL has v2 requests' 'serves the v2 API' 'ignores ETCD_ENABLE_V2' 'requires 3.5.32' && assert verify_report || return 1
-    log "$output"
+    etcd_binaries=$(etcd_directory 3.5) && assert recreate_hosts enable_v2 && collect_report && assert provide_archives "$recent_3_5" 3.6 || return 1
+    assert v2_request PUT config -d value=1 && assert await 120 has_v2_key_in_snapshot host3 || return 1
+    assert plain_etcd_fails host1 3.6 'disallowed v2 WAL' && assert plain_etcd_fails host3 3.6 'disallowed custom content' &&
+        assert upgrade_is_refused 3.6 'WAL has v2 requests' 'host3: The latest snapshot has v2 keys' 'serves the v2 API' 'ignores ETCD_ENABLE_V2' \
+            'requires 3.5.32' || return 1
 
     for name in host2 host3; do
         assert on_host "$name" sh -c "systemctl stop etcd && rm -r $(data_directory)/member" && assert exits_with 0 ctl "$name" recover --yes --settle 0 &&
             assert await_idle_cluster || return 1
     done
-    assert plain_etcd_fails host1 3.6 'too many learner' && assert verify_report host2 host3 &&
-        assert upgrade_is_refused 3.6 stored-members 'is a learner' && assert verify_report || return 1
+    assert plain_etcd_fails host1 3.6 'too many learner' &&
+        assert upgrade_is_refused 3.6 stored-members 'is a learner' || return 1
 
-    assert for_each_host append_setting ETCD_SNAPSHOT_COUNT=100 && assert upgrade_to "$recent_3_5" &&
-        assert upgrade_is_refused 3.6 'snapshot has v2 keys' && assert v2_request DELETE || return 1
-    assert for_each_host remove_setting ETCD_ENABLE_V2 && assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 &&
-        assert append_setting DAEMON_ARGS=--experimental-initial-corrupt-check host3 && assert upgrade_to 3.6 && assert verify_report "${cluster_hosts[@]}" || return 1
+    assert v2_request DELETE config && assert for_each_host remove_setting ETCD_ENABLE_V2 && assert for_each_host append_setting ETCD_SNAPSHOT_COUNT=1 &&
+        assert upgrade_to "$recent_3_5" && assert for_each_host remove_setting ETCD_SNAPSHOT_COUNT || return 1
+    # Each member has repaired only the entries of the members that started after its own upgrade.
+    assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 && assert upgrade_to 3.6
+}
 
-    assert append_setting ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL=5s host2 &&
-        assert plain_etcd_fails host3 3.7 'flag provided but not defined' --experimental-initial-corrupt-check &&
-        assert upgrade_is_refused 3.7 'host3: etcd 3.7 rejects --experimental-initial-corrupt-check' InitialCorruptCheck=true \
-            'host2: etcd 3.7 ignores ETCD_EXPERIMENTAL_WATCH' ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL
+# The hook works on the first member, and dies on the second after it has removed etcd.
+scenario_upgrade_with_hook_that_fails_halfway() {
+    local old first
+    assert start_from 3.6 && assert provide_archives 3.6 3.7 || return 1
+    old=$(release 3.6)
+    first=$(first_follower)
+    assert faulty_hook_pauses 3.7 "[ \$(hostname) = $first ] || { rm /usr/bin/etcd; exit 1; }; exec $archive_hook \$1" 'exit status 1' || return 1
+    expected_down=("$first" "$failed_host")
+    assert [ "$(running_version "$first")" = "$(release 3.7)" ] && assert reinstall_on "$failed_host" "$old" && assert revert_upgrade "$old"
 }
 
 archive_hook=/etc/etcd-agent/hooks.d/install-etcd-archive
@@ -79,10 +87,14 @@ archive_hook=/etc/etcd-agent/hooks.d/install-etcd-archive
 release() { etcd_version "$(etcd_directory "$1")"; }
 running_version() { etcdctl_with_long_timeout "$1" endpoint status -w json | sed -n 's/.*"version":"\([0-9.]*\)".*/\1/p'; }
 
-# prepare_upgrade VERSION…: returns to a cluster with etcd 3.4, and gives each host the example hook and these archives.
-prepare_upgrade() {
+# start_from VERSION: recreates the hosts unless the previous scenario has ended with that version.
+start_from() {
+    all_members_run "$(release "$1")" || { etcd_binaries=$(etcd_directory "$1") && recreate_hosts && collect_report; }
+}
+
+# provide_archives VERSION…: gives each host the example hook, the cluster key and these archives.
+provide_archives() {
     local version directory archive name
-    [[ $(running_version host1) = 3.4.* ]] || { recreate_hosts && collect_report; } || return 1
     for version; do
         directory=$(etcd_directory "$version") || fail "etcd $version is not available" || return 1
         archive=$hosts_work/etcd-v$(release "$version")-linux-amd64.tar.gz
@@ -95,14 +107,49 @@ prepare_upgrade() {
     done
 }
 
+# provide_packages RELEASE: gives each host the example hook and an apt repository. That has Debian's packages, with
+# their maintainer scripts, but with the programs of this release.
+provide_packages() {
+    local repository=$hosts_work/repository info=$hosts_base/var/lib/dpkg/info tree package file
+    rm -rf "$repository" && mkdir "$repository" || return 1
+    for package in etcd-server etcd-client; do
+        tree=$hosts_work/$package
+        mkdir -p "$tree/DEBIAN" && printf 'Package: %s\nVersion: %s-1\nArchitecture: all\nMaintainer: test\nDescription: test\n' "$package" "$1" >"$tree/DEBIAN/control"
+        for file in conffiles preinst postinst prerm postrm; do [ ! -e "$info/$package.$file" ] || cp "$info/$package.$file" "$tree/DEBIAN/$file"; done
+        while read -r file; do
+            case $file in
+                /usr/bin/*) install -D "$(etcd_directory "$1")/${file##*/}" "$tree$file" ;;
+                /etc/* | /lib/*) [ ! -f "$hosts_base$file" ] || (cd "$hosts_base" && cp --parents ".$file" "$tree") ;;
+            esac
+        done <"$info/$package.list"
+        file=$repository/$package.deb
+        dpkg-deb -Znone -b "$tree" "$file" >/dev/null || return 1
+        printf '%s\nFilename: ./%s\nSize: %s\nSHA256: %s\n\n' "$(cat "$tree/DEBIAN/control")" "${file##*/}" "$(stat -c %s "$file")" \
+            "$(sha256sum "$file" | cut -d ' ' -f 1)" >>"$repository/Packages"
+        rm -r "$tree"
+    done
+    for_each_host install_repository "$repository"
+}
+
+# install_repository DIRECTORY HOST
+install_repository() {
+    cp -r "$1" "$(host_root "$2")/opt/" && echo "deb [trusted=yes] file:/opt/${1##*/} ./" >"$(host_root "$2")/etc/apt/sources.list" &&
+        install -m 0755 "$root/packaging/packages/hooks.d/install-etcd-package" "$(host_root "$2")/etc/etcd-agent/hooks.d/" &&
+        on_host_quietly "$2" apt-get update
+}
+
 # append_setting LINE HOST
 append_setting() { printf '%s\n' "$1" >>"$(host_root "$2")$(settings_file)"; }
 remove_setting() { sed -i "/^$1=/d" "$(host_root "$2")$(settings_file)"; }
 
-# v2_request METHOD: writes or deletes a key with the v2 API.
+# Only host3 takes snapshots, so the other members keep v2 requests in their WAL.
+enable_v2() { append_setting ETCD_ENABLE_V2=true "$1" && { [ "$1" != host3 ] || append_setting ETCD_SNAPSHOT_COUNT=50 "$1"; }; }
+has_v2_key_in_snapshot() { grep -qs /1/config "$(host_root "$1")$(data_directory)"/member/snap/*.snap; }
+
+# v2_request METHOD KEY [OPTION…]
 v2_request() {
     run_on_bridge curl -sf -o /dev/null --max-time 60 --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" \
-        --key "$ca_directory/client-key.pem" -X "$1" -d value=1 "$(client_url host1)/v2/keys/config"
+        --key "$ca_directory/client-key.pem" -X "$1" "${@:3}" "$(client_url host1)/v2/keys/$2"
 }
 
 all_members_run() {
@@ -110,34 +157,75 @@ all_members_run() {
     for name in "${cluster_hosts[@]}"; do [ "$(running_version "$name")" = "$1" ] || return 1; done
 }
 
+# upgrade VERSION [HOOK]
+upgrade() { await_idle_cluster && ctl host1 upgrade "$(release "$1")" --hook "${2:-${archive_hook##*/}}" --yes --settle 0; }
+
+# upgrade_to VERSION [HOOK]: the upgrade must succeed, and name a valid backup.
 upgrade_to() {
-    assert await_idle_cluster && exits_with 0 ctl host1 upgrade "$(release "$1")" --hook "${archive_hook##*/}" --yes && assert all_members_run "$(release "$1")"
+    local previous
+    previous=$(running_version host1)
+    expected_down=("${cluster_hosts[@]}")
+    exits_with 0 upgrade "$@" && log "$output" && output_contains "the cluster version is ${1:0:3}." || return 1
+    [ "${previous:0:3}" = "${1:0:3}" ] || output_contains '[point of no return]' || return 1
+    [[ $output =~ Backup\ on\ ([a-z0-9]+):\ (/[^[:space:]]+) ]] || fail "no backup is named" || return 1
+    exits_with 0 ctl "${BASH_REMATCH[1]}" db check --file "${BASH_REMATCH[2]}" && assert all_members_run "$(release "$1")"
 }
 
 # upgrade_is_refused VERSION TEXT…
 upgrade_is_refused() {
-    local text
-    exits_with 3 ctl host1 upgrade "$(release "$1")" --hook "${archive_hook##*/}" --yes || return 1
+    local text pids
+    pids=$(etcd_pids)
+    exits_with 3 upgrade "$1" && log "$output" || return 1
     for text in "${@:2}"; do output_contains "$text" || return 1; done
+    [ "$(etcd_pids)" = "$pids" ] || fail "a member was stopped"
 }
 
 # plain_etcd_fails HOST VERSION TEXT [FLAG…]: starts that version on a copy of the member's data. It has no certificates,
 # so it cannot reach the cluster.
 plain_etcd_fails() {
     local copy=$hosts_work/copy
+    # The WAL comes last, because it must not be older than the database file.
     rm -rf "$copy" && mkdir "$copy" && on_host "$1" tar -cS --warning=none -C "$(data_directory)" member/snap member/wal | tar -x -C "$copy"
-    output=$(run_on_bridge timeout 30 "$(etcd_directory "$2")/etcd" --data-dir "$copy" --listen-peer-urls http://127.0.0.1:0 \
+    output=$(run_on_bridge timeout 60 "$(etcd_directory "$2")/etcd" --data-dir "$copy" --listen-peer-urls http://127.0.0.1:0 \
         --listen-client-urls http://127.0.0.1:0 --advertise-client-urls http://127.0.0.1:0 "${@:4}" 2>&1)
-    output_contains "$3"
+    output=$(grep -F -m 1 -- "$3" <<<"$output" || tail -n 5 <<<"$output")
+    output_contains "$3" && log "etcd $2: ${output:0:200}"
 }
 
-# faulty_hook_pauses HOST SCRIPT TEXT: an upgrade must pause on the host. Afterwards the hook works, for the way back.
+# In a separate cluster of two, a member that goes from 3.4 to 3.6 makes the other one panic.
+plain_etcd_fails_on_skipped_version() {
+    local old new status=0
+    rm -rf "$hosts_work"/plain*
+    exec_plain_member 1 3.4 &
+    old=$!
+    exec_plain_member 2 3.4 &
+    new=$!
+    await 60 run_on_bridge "$client_etcdctl" --endpoints 127.0.0.2:2379 put key value >/dev/null 2>&1 || status=1
+    kill "$new" && wait "$new"
+    exec_plain_member 2 3.6 &
+    new=$!
+    await 60 grep -m 1 '^panic: ' "$hosts_work/plain1.log" >&2 || status=1
+    kill -KILL "$old" "$new" 2>/dev/null
+    wait "$old" "$new" 2>/dev/null
+    return "$status"
+}
+
+# exec_plain_member NUMBER VERSION
+exec_plain_member() {
+    local url=http://127.0.0.$1
+    exec ip netns exec "$bridge_netns" "$(etcd_directory "$2")/etcd" --name "plain$1" --data-dir "$hosts_work/plain$1" \
+        --listen-peer-urls "$url:2380" --initial-advertise-peer-urls "$url:2380" --listen-client-urls "$url:2379" --advertise-client-urls "$url:2379" \
+        --initial-cluster plain1=http://127.0.0.1:2380,plain2=http://127.0.0.2:2380 >"$hosts_work/plain$1.log" 2>&1
+}
+
+# faulty_hook_pauses VERSION SCRIPT TEXT: an upgrade must pause with the way back, and sets $failed_host. Afterwards the
+# hook works.
 faulty_hook_pauses() {
-    local name
-    for name in "${cluster_hosts[@]}"; do install_hook faulty "$2" "$name" || return 1; done
-    assert await 120 cluster_is_idle && exits_with 1 ctl host1 upgrade "$recent_3_5" --hook faulty --yes && log "$output" &&
-        output_contains 'paused automatically' && output_contains "$3" && output_contains "as root, run on $1" || return 1
-    for name in "${cluster_hosts[@]}"; do install_hook faulty "exec $archive_hook \$1" "$name" || return 1; done
+    for_each_host install_hook faulty "$2" && exits_with 1 upgrade "$1" faulty && log "$output" && output_contains "$3" || return 1
+    output_contains 'paused automatically' || return 1
+    [[ $output =~ as\ root,\ run\ on\ ([a-z0-9]+) ]] || fail "no way back is suggested" || return 1
+    failed_host=${BASH_REMATCH[1]}
+    for_each_host install_hook faulty "exec $archive_hook \$1"
 }
 
 # run_suggested HOST PURPOSE [OPTION]: runs the command that the paused upgrade suggests for this purpose.
@@ -156,4 +244,4 @@ reinstall_on() {
 
 has_no_disruption() { [[ $(api host1 /v1/lock) != *'"disruption"'* ]]; }
 
-revert_upgrade() { run_suggested host1 "To return all members to $1" --yes && assert all_members_run "$1"; }
+revert_upgrade() { run_suggested host1 "To return all members to $1" '--yes --settle 0' && assert all_members_run "$1"; }
