@@ -47,6 +47,7 @@ public final class UpgradeSteps {
 
     private static final Duration BACKUP_TIMEOUT = Duration.ofHours(1);
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
+    private static final NextStep START_IF_DOWN = new NextStep("If etcd then stays down", "etcd-agentctl start");
 
     /** A wait that applies to one start or resumption of an upgrade. */
     private record Wait(Rollout.@Nullable Authorization authorization, Deadline deadline) {}
@@ -236,13 +237,18 @@ public final class UpgradeSteps {
             return view;
         }
         String hook = Objects.requireNonNull(view.hook());
+        String reinstall = HookType.RESTART.directory().resolve(hook) + " " + previous;
+        List<RolloutMemberView> failed = view.membersInState(RolloutMemberState.FAILED);
         List<NextStep> steps = new ArrayList<>();
-        for (RolloutMemberView member : view.membersInState(RolloutMemberState.FAILED)) {
-            steps.add(new NextStep(
-                            "If etcd is down, to reinstall " + previous + " as root",
-                            HookType.RESTART.directory().resolve(hook) + " " + previous)
+        for (RolloutMemberView member : failed) {
+            steps.add(new NextStep("If etcd is down, to reinstall " + previous + " as root", reinstall)
                     .on(member.name()));
-            steps.add(new NextStep("If etcd then stays down", "etcd-agentctl start").on(member.name()));
+            steps.add(START_IF_DOWN.on(member.name()));
+        }
+        // Resuming makes a failed member pending again, even if it is still down. A running member is down on purpose.
+        if (failed.isEmpty() && view.membersInState(RolloutMemberState.RUNNING).isEmpty()) {
+            steps.add(new NextStep("On a host where etcd is down, to reinstall " + previous + " as root", reinstall));
+            steps.add(START_IF_DOWN);
         }
         steps.add(new NextStep(
                 "To return all members to " + previous,

@@ -320,6 +320,20 @@ class UpgradeSimulationTest {
     }
 
     @Test
+    @Tag("long")
+    void resumedWhileMemberIsDown_stillSuggestsReinstalling() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.failSecondMember(Behavior.INSTALLS_INCOMPATIBLE);
+
+            cluster.change(RolloutState.RUNNING);
+            cluster.change(RolloutState.PAUSED);
+
+            assertTrue(commands(cluster.rollout()).contains("/etc/etcd-agent/hooks.d/install " + OLD));
+        });
+    }
+
+    @Test
     void hookThatInstalledNothing_runsAgainAfterResuming() {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
