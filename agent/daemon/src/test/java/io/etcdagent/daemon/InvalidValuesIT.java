@@ -152,7 +152,8 @@ final class InvalidValuesIT {
     @Test
     void health_floodedHighWaterMarks_printsCommandThatKeepsMemberRecord() throws Exception {
         String prefix = PREFIX + "high-water/";
-        String key = prefix + agent.client().health().members().get(0).id();
+        // The cached report may still list the learner of another test.
+        String key = prefix + agent.client().freshHealth().members().get(0).id();
         Etcdctl etcdctl = new Etcdctl(agent.endpoint());
         Supplier<List<String>> creation = () -> etcdctl.run("get", key, "-w", "fields")
                 .lines()
