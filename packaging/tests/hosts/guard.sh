@@ -37,7 +37,7 @@ scenario_guard_treats_stop_as_maintenance() {
     expected_down=(host1)
     old_pid=$(main_pid host2 etcd)
     assert for_each_host enable_guard && assert on_host host1 systemctl stop etcd || return 1
-    for name in "${cluster_hosts[@]}"; do assert await 30 health_mentions "$name" 'stop of etcd.service by systemd' || return 1; done
+    for name in "${cluster_hosts[@]}"; do assert await 30 health_mentions "$name" 'stop job for etcd.service via systemd' || return 1; done
     assert add_drop_in host2 etcd-agent-guard.service '[Service]' Environment=GUARD_TIMEOUT=3 &&
         assert exits_with 1 on_host host2 systemctl stop etcd && assert await 30 guard_is_active host2 && assert restart_is_canceled host2 &&
         assert guard_reports host2 'is under maintenance' && assert remove_drop_ins host2 etcd-agent-guard.service || return 1

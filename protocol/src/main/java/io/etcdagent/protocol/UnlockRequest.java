@@ -24,7 +24,7 @@ public record UnlockRequest(String operation, String reason, boolean force) {
     public static NextStep forceStep(String operation, String host) {
         return new NextStep(
                         "If " + NextStep.sanitizeName(host)
-                                + " or its agent is permanently lost, or its disk was replaced",
+                                + " or its agent is permanently lost, or its disk was replaced during the operation",
                         command(operation) + " --force --reason 'host lost'")
                 .onlyIf(NextStep.Condition.HOST_LOST);
     }

@@ -162,7 +162,7 @@ public final class Guard {
         Job job = request.job();
         boolean inMaintenance = operations.pendingWork() instanceof PendingWork.Maintenance;
         OperationKind kind = job == Job.REBOOT && !inMaintenance ? OperationKind.REBOOT_LOCK : OperationKind.GUARD;
-        OperationRequest operation = OperationRequest.of(kind).withReason(describe(job) + " by systemd");
+        OperationRequest operation = OperationRequest.of(kind).withReason(describe(job) + " via systemd");
         operations.checkAdmissible(operation);
 
         List<GateView> results =
@@ -232,8 +232,9 @@ public final class Guard {
     }
 
     private String describe(Job job) {
-        return job.wireName() + " of "
-                + (job == Job.REBOOT ? "the host" : localEtcd.unit().name());
+        return job == Job.REBOOT
+                ? "host reboot"
+                : job.wireName() + " job for " + localEtcd.unit().name();
     }
 
     private Optional<String> latestInvocationId() {

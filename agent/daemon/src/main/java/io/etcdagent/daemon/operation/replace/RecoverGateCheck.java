@@ -6,6 +6,7 @@ import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.NospaceGates;
 import io.etcdagent.daemon.gates.PreflightGate;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
@@ -169,8 +170,7 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     private static boolean hasOnlyNoSpaceAlarms(ClusterView cluster) {
-        return !cluster.alarms().isEmpty()
-                && cluster.alarms().stream().allMatch(alarm -> alarm.kind().equals("NOSPACE"));
+        return !cluster.alarms().isEmpty() && cluster.alarms().stream().allMatch(NospaceGates::isNoSpace);
     }
 
     /**
