@@ -116,7 +116,7 @@ final class WalCommand {
                 lines.addAll(NoticeLayout.formatNextSteps(List.of(
                         new NextStep("To look for disk errors", "dmesg -T | tail -50"),
                         NextStep.diagnose(),
-                        new NextStep("To preview replacing the member", "etcd-agentctl recover --dry-run"))));
+                        new NextStep("To preview the member replacement", "etcd-agentctl recover --dry-run"))));
             } else if (wal.corruptions().stream()
                     .anyMatch(corruption -> corruption.etcdAction() == EtcdAction.TRUNCATE)) {
                 lines.addAll(NoticeLayout.formatNextSteps(

@@ -37,7 +37,7 @@ import java.util.regex.Pattern;
  * @param freeBytes the bytes available to etcd's user; empty if unknown
  * @param wal a summary of the WAL; empty while etcd is running or if the WAL is unreadable
  * @param walError the reason why the WAL could not be read
- * @param databaseIndex the last index that the database file has applied; empty unless etcd is down and has a snapshot
+ * @param databaseIndex the database's consistent index; empty unless etcd is down and has a snapshot
  * @param databaseCorruption the first corruption in the database file; empty if it is intact or was not checked
  * @param storedMembers the members according to the database file; empty if it is missing or unreadable
  */
@@ -267,7 +267,7 @@ record DiskEvidence(
 
     /**
      * Met if the agents have detected a rollback, or if the WAL ends before the member's high-water mark. A claim is
-     * sufficient, because a host that is restored as a whole loses its agent's own evidence.
+     * sufficient, because a full host restore also rolls back the agent's local state.
      */
     static ConditionResult rolledBack(Evidence evidence) {
         Optional<Claim> claim = rollbackClaim(evidence);
@@ -282,7 +282,7 @@ record DiskEvidence(
                                 + formatUnsigned(mark.index()) + " (term " + formatUnsigned(mark.term()) + ") at "
                                 + mark.observedAt() + "."));
         String caveat = claim.map(value ->
-                        " This is only a claim: any client that can write " + value.key() + " could have made it.")
+                        " This is unverified: any client that can write " + value.key() + " could have forged it.")
                 .orElse("");
         return ConditionResult.metIfPresent(reported.or(() -> inWal).map(message -> message + caveat));
     }

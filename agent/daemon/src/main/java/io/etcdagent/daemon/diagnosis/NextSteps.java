@@ -82,14 +82,14 @@ final class NextSteps {
     /** Returns the steps for a data problem that etcd has logged, but that neither the disk nor the cluster confirms. */
     static List<NextStep> confirmFirst() {
         return List.of(
-                new NextStep("The log alone is no proof. To check again", DIAGNOSE),
+                new NextStep("The log alone is not conclusive. To check again", DIAGNOSE),
                 new NextStep(
                                 "Only if you have confirmed the cause in the data or in the member list",
                                 RECOVER + " --override data-unusable --reason 'confirmed manually'")
                         .onlyIf(Condition.LOSS_ACCEPTED));
     }
 
-    /** Returns the steps for a rollback that only an implausible record in etcd claims. */
+    /** Returns the steps for a rollback whose only evidence is an implausible record in etcd. */
     static List<NextStep> deleteClaim(String key) {
         return List.of(
                 new NextStep("If nothing was restored, delete the key", "{etcdctl} del " + ShellWords.quote(key))
@@ -298,7 +298,7 @@ final class NextSteps {
                 .map(list -> list.quorum() + " of " + list.voters().size() + " voters")
                 .orElse("a majority of the voters");
         steps.add(NextStep.manual("Wait if " + majority
-                + " can be restarted with their data. The quorum then returns without data loss."));
+                + " can be restarted with their data. This restores the quorum without data loss."));
         steps.add(rebuild("Only if they cannot"));
         steps.add(new NextStep("If no member has usable data", "etcd-agentctl rebuild --backup FILE --dry-run")
                 .onlyIf(Condition.LOSS_ACCEPTED));
@@ -354,7 +354,7 @@ final class NextSteps {
 
     /**
      * Returns an etcdctl command that targets the serving voters, so that it works while the local member is down. It
-     * uses variables because etcdctl rejects a flag whose variable is already set in the operator's shell.
+     * uses environment variables because etcdctl rejects a flag whose variable is already set in the operator's shell.
      */
     static String etcdctl(Evidence evidence) {
         return EtcdctlCommand.of(evidence.cluster(), evidence.localConfig());

@@ -129,7 +129,7 @@ public final class RemovalGates {
             return pass(member.label() + " is not responding.");
         }
         NextStep stopEtcd = new NextStep(
-                        "To stop it without an agent before you retry",
+                        "If it has no agent, stop etcd before you retry",
                         ManualCommands.systemd(unit).stop())
                 .on(member.hostName())
                 .optional();

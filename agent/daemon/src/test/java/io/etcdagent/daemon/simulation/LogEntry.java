@@ -73,7 +73,7 @@ final class LogEntry {
     }
 
     /** Returns whether a member with the other log can vote for one with this log (Raft paper, section 5.4.1). */
-    boolean isAsRecentAs(LogEntry other) {
+    boolean isAtLeastAsUpToDateAs(LogEntry other) {
         return term > other.term || (term == other.term && index >= other.index);
     }
 }

@@ -143,7 +143,7 @@ final class Raft {
                                 || network.findPeer(candidate, member.id())
                                         .filter(voter -> voter.leader().isEmpty()
                                                 && data.log()
-                                                        .isAsRecentAs(voter.runningData()
+                                                        .isAtLeastAsUpToDateAs(voter.runningData()
                                                                 .log()))
                                         .isPresent());
     }

@@ -155,7 +155,7 @@ final class SimulatedPlatform extends Platform {
         return host.unit().process();
     }
 
-    /** Returns the shipped preflight. The simulated sandbox hides no directories. */
+    /** Returns the production preflight. The simulated sandbox hides no directories. */
     Preflight createPreflight(AgentConfig config) {
         return createPreflight(config, List.of());
     }
