@@ -118,7 +118,7 @@ job_faults() {
         -Dmaven.compiler.useIncrementalCompilation=false && grep -q '^fault matrix (all' "$tree/agent/daemon/target/fault-matrix.txt"
 }
 
-# Reads the keys and the files of etcd 3.7.
+# Tests the key, database and WAL readers against etcd 3.7.
 job_readers-3.7() {
     etcd_directory 3.7 || return "$exit_skipped"
     run_tests 3.7 -DexcludedGroups=none -Dtest=MvccStoreIT,WalReaderIT,DataReaderIT -pl agent/daemon -am
@@ -341,7 +341,7 @@ main() {
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
     trap terminate_lanes EXIT
-    # The third lane only finds jobs with --all. Most of them wait for timers and elections rather than for the CPU.
+    # The third lane is idle without --all. Most long jobs wait for timers and elections rather than for the CPU.
     for lane in java hosts extra; do
         run_lane "$lane" &
         lanes+=($!)

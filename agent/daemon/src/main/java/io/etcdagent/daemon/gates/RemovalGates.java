@@ -129,7 +129,7 @@ public final class RemovalGates {
             return pass(member.label() + " is not responding.");
         }
         NextStep stopEtcd = new NextStep(
-                        "If it has no agent, stop etcd before you retry",
+                        "If that host has no agent",
                         ManualCommands.systemd(unit).stop())
                 .on(member.hostName())
                 .optional();

@@ -25,7 +25,7 @@ public final class MemberRemoval {
 
     /** Part of the result of every operation that adds or removes a client URL. */
     public static final String CLIENT_ENDPOINTS_REMINDER =
-            "Clients with fixed endpoints, such as kube-apiserver and Patroni, must be updated.";
+            "Clients with static endpoints, such as kube-apiserver and Patroni, must be updated.";
 
     /**
      * etcd refuses to remove a live voter until the others have been connected for 5 s (mayRemoveMember in server.go).

@@ -31,7 +31,7 @@ final class SimulatedExecutor extends AbstractExecutorService {
         }
     }
 
-    /** Longer than the calls to healthy members usually take together, and much shorter than their timeout. */
+    /** Longer than the typical total latency of the calls to healthy members, but much shorter than their timeout. */
     private static final Duration MAX_QUEUE_TIME = Duration.ofMillis(700);
 
     private final SimulatedTime time;
@@ -42,7 +42,7 @@ final class SimulatedExecutor extends AbstractExecutorService {
         this.scheduler = scheduler;
     }
 
-    /** Runs the task at once, because the caller could not wait for another thread through its {@code Time}. */
+    /** Runs the task synchronously, because the caller cannot block on another thread in simulated time. */
     @Override
     public void execute(Runnable task) {
         task.run();
