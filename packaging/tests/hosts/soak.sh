@@ -57,7 +57,7 @@ inject_faults() {
 
 # The watchdog kills an agent that is frozen for a minute.
 freeze() {
-    echo "frozen $1 for $2 s"
+    echo "froze $1 for $2 s"
     on_host "$1" systemctl kill -s STOP --kill-whom=main etcd-agent
     sleep "$2"
     on_host "$1" systemctl kill -s CONT --kill-whom=main etcd-agent

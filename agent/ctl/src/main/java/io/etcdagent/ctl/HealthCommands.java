@@ -93,8 +93,8 @@ final class HealthCommands {
             description = {
                 "List the members and their health",
                 "A member is reported as rolled-back if its data has reverted to an earlier state, for example after a disk"
-                        + " image was restored. It may have lost acknowledged writes. No other member is restarted"
-                        + " until you replace it by running 'diagnose' and then 'recover'"
+                        + " image was restored. It may have lost acknowledged writes. Until it is replaced, no other"
+                        + " member can be restarted. To replace it, run 'diagnose' and then 'recover'"
                         + " on its host. If the restore was intended, use 'accept-rollback'."
             },
             footer = {"  etcd-agentctl members", "  etcd-agentctl members -o json | jq -r '.members[].id'"})

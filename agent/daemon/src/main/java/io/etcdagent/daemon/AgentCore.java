@@ -4,7 +4,7 @@ import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
-import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
@@ -61,7 +61,7 @@ public final class AgentCore implements AutoCloseable {
      *
      * @param diagnosis diagnoses the local member from an observation
      * @param pendingRestart checks whether etcd has to restart to pick up a change
-     * @param highWater returns the highest log position observed in a cluster
+     * @param highWaterMark returns the highest log position observed in a cluster
      */
     public record DataAccess(
             Function<HealthObservation, DiagnosisReport> diagnosis,
@@ -71,7 +71,7 @@ public final class AgentCore implements AutoCloseable {
             PeerCheck peerCheck,
             RestoredData restoredData,
             OtherClusters otherClusters,
-            Function<ClusterId, HighWater> highWater,
+            Function<ClusterId, HighWaterMark> highWaterMark,
             StorageLimits storage,
             UpgradeCheck upgradeCheck,
             Backups backups) {}
@@ -182,7 +182,7 @@ public final class AgentCore implements AutoCloseable {
                                 data.restoredData(),
                                 data.otherClusters(),
                                 cluster::configuredNode,
-                                data.highWater(),
+                                data.highWaterMark(),
                                 config.keys()),
                         new LeaveProcedure(membership, data.memberData()::directory, cluster::latestView),
                         new RemoveProcedure(membership),

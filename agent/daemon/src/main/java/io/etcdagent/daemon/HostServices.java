@@ -218,7 +218,7 @@ final class HostServices implements AgentCore.Extension {
                         platform.etcdSearchPath(),
                         platform.processLauncher()),
                 otherClusters,
-                rollbacks::highWater,
+                rollbacks::highWaterMark,
                 new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes),
                 upgradeCheck,
                 backups);

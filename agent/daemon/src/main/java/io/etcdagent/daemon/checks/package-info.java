@@ -1,5 +1,5 @@
 /**
- * The detailed checks of {@code etcd-agentctl health}, such as free disk space and fsync latency. The node is measured
+ * The detailed checks of {@code etcd-agentctl health}, such as free disk space and fsync latency. Node metrics are sampled
  * every minute and compared with thresholds. The checks do not affect gates, but a critical one degrades the node (see
  * {@link HealthChecks#imminentFailures}).
  */

@@ -182,9 +182,9 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** The highest log position that a cluster is known to have reached. */
-    public record HighWater(long term, long index) {
+    public record HighWaterMark(long term, long index) {
 
-        public static final HighWater NONE = new HighWater(0, 0);
+        public static final HighWaterMark NONE = new HighWaterMark(0, 0);
     }
 
     /**
@@ -666,13 +666,13 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** Returns the highest known position of the given cluster. Does not require a quorum. Thread-safe. */
-    public HighWater highWater(ClusterId id) {
+    public HighWaterMark highWaterMark(ClusterId id) {
         PersistedState current = state;
         if (!current.clusterId().equals(id.hex())) {
-            return HighWater.NONE;
+            return HighWaterMark.NONE;
         }
         Mark mark = current.clusterMark().merge(current.localMark());
-        return new HighWater(mark.term(), mark.index());
+        return new HighWaterMark(mark.term(), mark.index());
     }
 
     private Marks withLocalMark(Map<MemberId, Claim> publishedMarks) {

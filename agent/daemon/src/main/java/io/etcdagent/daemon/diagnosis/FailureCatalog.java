@@ -116,7 +116,7 @@ final class FailureCatalog {
                     .explain("The SIGKILL came from another process or from the kernel's OOM killer.")
                     .nextStep("Find the cause", "journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .suggestStart()
-                    .build("Do not delete or modify {data}. The data needs no repair.", NOT_RECOMMENDED),
+                    .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))

@@ -126,7 +126,7 @@ public final class MemberRemoval {
         String tolerance = cluster.failureToleranceWithout(member).describe();
         return List.of(
                 cluster.find(member).isPresent()
-                        ? "After the removal, " + Character.toLowerCase(tolerance.charAt(0)) + tolerance.substring(1)
+                        ? "Without this member, " + Character.toLowerCase(tolerance.charAt(0)) + tolerance.substring(1)
                         : tolerance,
                 CLIENT_ENDPOINTS_REMINDER);
     }

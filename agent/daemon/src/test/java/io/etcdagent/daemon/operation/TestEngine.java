@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.OtherClusters;
-import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.RestartLock;
@@ -152,7 +152,7 @@ public final class TestEngine {
                                 restoredData,
                                 otherClusters,
                                 Optional::empty,
-                                clusterId -> HighWater.NONE,
+                                clusterId -> HighWaterMark.NONE,
                                 keys),
                         new DefragmentProcedure(localEtcd, lifecycle, gates, storage),
                         new NospaceProcedure(

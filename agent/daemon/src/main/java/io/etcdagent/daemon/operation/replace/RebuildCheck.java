@@ -6,7 +6,7 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusters;
-import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -86,7 +86,7 @@ public final class RebuildCheck {
     private final EtcdConnections connections;
     private final RestoredData restoredData;
     private final OtherClusters otherClusters;
-    private final Function<ClusterId, HighWater> highWaterLookup;
+    private final Function<ClusterId, HighWaterMark> highWaterLookup;
     private final String probeKey;
 
     RebuildCheck(
@@ -95,7 +95,7 @@ public final class RebuildCheck {
             EtcdConnections connections,
             RestoredData restoredData,
             OtherClusters otherClusters,
-            Function<ClusterId, HighWater> highWaterLookup,
+            Function<ClusterId, HighWaterMark> highWaterLookup,
             String probeKey) {
         this.localEtcd = localEtcd;
         this.observer = observer;
@@ -117,9 +117,9 @@ public final class RebuildCheck {
         HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
         Map<URI, MemberList> conflictingClusters = otherClusters.scan();
-        HighWater highWater = cluster.members()
+        HighWaterMark highWaterMark = cluster.members()
                 .map(list -> highWaterLookup.apply(list.clusterId()))
-                .orElse(HighWater.NONE);
+                .orElse(HighWaterMark.NONE);
         List<Peer> peers = peers(cluster);
         PreStopState localState = preStopState.orElseGet(() -> capturePreStopState(observation));
         DataSource source = restoredData.source(backup);
@@ -133,7 +133,8 @@ public final class RebuildCheck {
         // Entries that change no key do not advance the consistent index. If the revisions are equal, the source also
         // covers everything that the member has applied.
         long sourceIndex = source.index();
-        long clusterIndex = Math.max(Math.max(highWater.index(), cluster.maxCommitIndex()), localState.appliedIndex());
+        long clusterIndex =
+                Math.max(Math.max(highWaterMark.index(), cluster.maxCommitIndex()), localState.appliedIndex());
         if (sameCluster && localState.revision() == source.revision()) {
             sourceIndex = Math.max(sourceIndex, localState.appliedIndex());
         }
@@ -151,7 +152,7 @@ public final class RebuildCheck {
                     // The wal-applied gate covers the entries up to this index.
                     sourceIndex = committedIndex;
                 }
-                sourceIndex = wal.lastUnchangedIndex(sourceIndex, highWater.term());
+                sourceIndex = wal.lastUnchangedIndex(sourceIndex, highWaterMark.term());
             } catch (IOException e) {
                 walState = backup.isEmpty() ? new WalState.Unreadable(RestoredData.describe(e)) : walState;
             }

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.OtherClusters;
-import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -44,7 +44,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
      * Creates the procedure.
      *
      * @param configuredNode supplies this node according to etcd's settings
-     * @param highWater returns the highest log position that this agent has recorded for a cluster
+     * @param highWaterMark returns the highest log position that this agent has recorded for a cluster
      */
     public RebuildProcedure(
             LocalEtcd localEtcd,
@@ -55,12 +55,12 @@ public final class RebuildProcedure extends ReplacementProcedure {
             RestoredData restoredData,
             OtherClusters otherClusters,
             Supplier<Optional<LocalNode>> configuredNode,
-            Function<ClusterId, HighWater> highWater,
+            Function<ClusterId, HighWaterMark> highWaterMark,
             Keys keys) {
         super(localEtcd, coordination, lifecycle, restoredData, configuredNode);
         this.otherClusters = otherClusters;
         this.check = new RebuildCheck(
-                localEtcd, observer, connections, restoredData, otherClusters, highWater, keys.spaceCheck());
+                localEtcd, observer, connections, restoredData, otherClusters, highWaterMark, keys.spaceCheck());
         this.rebuildKey = keys.rebuild();
     }
 
