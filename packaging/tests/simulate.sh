@@ -34,7 +34,7 @@ END
 exit_stuck=75
 
 copy_classes() {
-    # The numbers have the same width, so that the copies sort in the order of the class path.
+    # The indexes have a fixed width, so that the copies sort in the order of the class path.
     local entry entries index=1000 copy=$directory/classes.tmp
     IFS=: read -ra entries <<<"$classpath"
     rm -rf "$copy" && mkdir -p "$copy" || return 1
@@ -53,7 +53,7 @@ choose_java() {
     latest=$(list_jdks | sort -rn -k 1,1 | head -n 1)
     [ -n "$latest" ] || die "JDK 17 or later is required."
     java=("${latest#* }/bin/java" -ea -XX:+UseSerialGC -Xmn64m -Xmx1g -cp "$(join_paths "$directory"/classes/*)")
-    # Before JDK 24, a virtual thread that holds a monitor blocks its carrier thread.
+    # Before JDK 24, a virtual thread that holds a monitor pins its carrier thread.
     [ "${latest%% *}" -lt 24 ] || java+=(
         -Dsimulation.virtualThreads=true --add-opens java.base/java.lang=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow
         -Djdk.virtualThreadScheduler.parallelism=1 -Djdk.virtualThreadScheduler.maxPoolSize=1 -Djdk.trackAllThreads=false

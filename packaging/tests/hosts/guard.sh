@@ -5,7 +5,7 @@
 
 guard_rounds=${GUARD_ROUNDS:-20}
 
-# The time by which the guard may delay a job that needs no lock, in milliseconds.
+# The maximum time that the guard may delay a job that needs no lock, in milliseconds.
 guard_max_delay=${GUARD_MAX_DELAY:-1000}
 
 scenario_guard_serializes_restarts() {
@@ -15,7 +15,7 @@ scenario_guard_serializes_restarts() {
         assert for_each_host restart_etcd && assert verify_report "${cluster_hosts[@]}" && assert await 120 is_lock_free || return 1
         stalls+=("$(awk '$1 == "stall" { print $2 }' <<<"$report")")
     done
-    # The writers repeat a write on another member after 50 ms, so a write that a leadership transfer drops is no stall.
+    # The writers retry on another member after 50 ms, so a write dropped by a leadership transfer is not a stall.
     log "    longest write stall of each round, in ms: $(printf '%s\n' "${stalls[@]}" | sort -n | xargs)"
     # The second job is queued while the agent verifies the first.
     expected_down=("${cluster_hosts[@]}")
@@ -194,7 +194,7 @@ guard_was_fast() {
     check_delay "$2" "$start" "$end"
 }
 
-# guard_was_fast_in_previous_boot HOST CASE: like guard_was_fast, from systemd's two messages about the stop job.
+# guard_was_fast_in_previous_boot HOST CASE: like guard_was_fast, but uses systemd's two stop job messages.
 guard_was_fast_in_previous_boot() {
     # shellcheck disable=SC2046 # split into the two timestamps
     check_delay "$2" $(on_host "$1" journalctl -b -1 -n 2 -o export UNIT=etcd-agent-guard.service JOB_TYPE=stop | sed -n 's/^_SOURCE_REALTIME_TIMESTAMP=//p')
@@ -220,13 +220,15 @@ kill_and_await_agent() {
     kill_agent "$1" && await 60 agent_was_restarted "$1" "$old_pid"
 }
 
-# apt_for_host1 ARGUMENTS…: runs apt-get in the file system of host1, from outside, because hosts have no Internet access.
+# apt_for_host1 ARGUMENTS…: runs apt-get in the file system of host1, from outside, because hosts have no Internet
+# access.
 apt_for_host1() {
     { run_in_base "$(host_root host1)" apt-get update && run_in_base "$(host_root host1)" apt-get -y --no-install-recommends "$@"; } \
         >"$hosts_work/apt.log" 2>&1 || fail "$(tail -n 5 "$hosts_work/apt.log")"
 }
 
-# copy_from_host1 DIRECTORY…: copies the files that were added to host1 to the other hosts, which is much faster than apt-get.
+# copy_from_host1 DIRECTORY…: copies the files that were added to host1 to the other hosts, which is much faster than
+# apt-get.
 copy_from_host1() {
     local name
     for name in "${cluster_hosts[@]:1}"; do
@@ -238,7 +240,7 @@ install_on_hosts() { apt_for_host1 install "$1" && copy_from_host1 usr; }
 download_etcd_package() { apt_for_host1 install --download-only --reinstall etcd-server && copy_from_host1 var/cache/apt/archives; }
 reinstall_etcd_package() { exits_with 0 on_host "$1" sh -c 'dpkg -i /var/cache/apt/archives/etcd-server_*.deb'; }
 
-# Replaces the programs with copies, as an upgrade does.
+# Replaces the binaries with copies, as an upgrade does.
 replace_programs() {
     # shellcheck disable=SC2016 # expanded on the test host
     on_host "$1" sh -c 'for unit in etcd etcd-agent; do

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Host scenarios that upgrade etcd. Sourced after long.sh, whose conventions apply. Each trap is first reproduced with
-# etcd alone, then refused, and then fixed as the refusal suggests.
+# Host scenarios that upgrade etcd. Sourced after long.sh, whose conventions apply. Each pitfall is first reproduced
+# with etcd alone, then refused by the agent, and then fixed as the error message suggests.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
 # Debian's 3.5.16 is too old to be upgraded to 3.6.
@@ -24,7 +24,8 @@ scenario_upgrade_through_all_versions() {
     assert start_from 3.4 && assert provide_archives 3.6 3.7 && assert provide_packages "$recent_3_5" || return 1
     assert plain_etcd_fails_on_skipped_version && assert upgrade_is_refused 3.6 'would skip a minor version' || return 1
 
-    # After an outage the observer requests /health, which etcd 3.4 logs as a v2 request. A snapshot must cover those before 3.6.
+    # After an outage the observer requests /health, which etcd 3.4 logs as a v2 request. A snapshot must cover those
+    # before 3.6.
     assert for_each_host append_setting ETCD_SNAPSHOT_COUNT=50 && assert upgrade_to "$recent_3_5" install-etcd-package || return 1
     assert exits_with 0 on_host host1 journalctl -u 'etcd-agent-hook@*' && assert output_contains 'policy-rc.d returned 101' &&
         assert [ ! -e "$(host_root host1)/usr/sbin/policy-rc.d" ] || return 1
@@ -107,8 +108,8 @@ provide_archives() {
     done
 }
 
-# provide_packages RELEASE: gives each host the example hook and an apt repository. That has Debian's packages, with
-# their maintainer scripts, but with the programs of this release.
+# provide_packages RELEASE: gives each host the example hook and an apt repository. It contains Debian's packages, with
+# their maintainer scripts, but with the binaries of this release.
 provide_packages() {
     local repository=$hosts_work/repository info=$hosts_base/var/lib/dpkg/info tree package file
     rm -rf "$repository" && mkdir "$repository" || return 1
@@ -160,7 +161,7 @@ all_members_run() {
 # upgrade VERSION [HOOK]
 upgrade() { await_idle_cluster && ctl host1 upgrade "$(release "$1")" --hook "${2:-${archive_hook##*/}}" --yes --settle 0; }
 
-# upgrade_to VERSION [HOOK]: the upgrade must succeed, and name a valid backup.
+# upgrade_to VERSION [HOOK]: the upgrade must succeed and report a valid backup.
 upgrade_to() {
     local previous
     previous=$(running_version host1)
@@ -180,8 +181,8 @@ upgrade_is_refused() {
     [ "$(etcd_pids)" = "$pids" ] || fail "a member was stopped"
 }
 
-# plain_etcd_fails HOST VERSION TEXT [FLAG…]: starts that version on a copy of the member's data. It has no certificates,
-# so it cannot reach the cluster.
+# plain_etcd_fails HOST VERSION TEXT [FLAG…]: starts that version on a copy of the member's data. It has no
+# certificates, so it cannot reach the cluster.
 plain_etcd_fails() {
     local copy=$hosts_work/copy
     # The WAL comes last, because it must not be older than the database file.
@@ -192,7 +193,7 @@ plain_etcd_fails() {
     output_contains "$3" && log "etcd $2: ${output:0:200}"
 }
 
-# In a separate cluster of two, a member that goes from 3.4 to 3.6 makes the other one panic.
+# In a separate two-member cluster, a member that goes from 3.4 to 3.6 makes the other one panic.
 plain_etcd_fails_on_skipped_version() {
     local old new status=0
     rm -rf "$hosts_work"/plain*
@@ -218,8 +219,8 @@ exec_plain_member() {
         --initial-cluster plain1=http://127.0.0.1:2380,plain2=http://127.0.0.2:2380 >"$hosts_work/plain$1.log" 2>&1
 }
 
-# faulty_hook_pauses VERSION SCRIPT TEXT: an upgrade must pause with the way back, and sets $failed_host. Afterwards the
-# hook works.
+# faulty_hook_pauses VERSION SCRIPT TEXT: asserts that the upgrade pauses with rollback instructions. Sets $failed_host
+# and leaves a working hook in place.
 faulty_hook_pauses() {
     for_each_host install_hook faulty "$2" && exits_with 1 upgrade "$1" faulty && log "$output" && output_contains "$3" || return 1
     output_contains 'paused automatically' || return 1

@@ -56,7 +56,7 @@ class GuardScriptTest {
         Files.writeString(directory.resolve(file), content);
     }
 
-    /** Sets the commands that the stub of etcd-agentctl runs for its first call, its second call, and so on. */
+    /** Sets the commands that the etcd-agentctl stub runs on its first call, its second call, and so on. */
     private void respond(String... commands) throws IOException {
         write("responses", String.join("\n", commands) + "\n");
         StubScript.write(directory.resolve("etcd-agentctl"), """
@@ -143,7 +143,7 @@ class GuardScriptTest {
     }
 
     @Test
-    void wait_agentCrashesMeanwhile_keepsAsking() throws IOException {
+    void wait_agentCrashesWhileWaiting_keepsAsking() throws IOException {
         respond("echo " + CRASHED_AGENT + " >agent; exit 6", "exit 1", "exit 0");
 
         assertEquals(0, run("wait"));
@@ -178,7 +178,7 @@ class GuardScriptTest {
     }
 
     @Test
-    void wait_poweroffMeanwhile_succeeds() throws IOException {
+    void wait_poweroffWhileWaiting_succeeds() throws IOException {
         write("poweroff", shutdownJobs("poweroff.target"));
         respond("mv poweroff jobs; exit 1");
 
@@ -215,7 +215,7 @@ class GuardScriptTest {
 
     @ParameterizedTest
     @CsvSource({"exit-code", "signal", "timeout"})
-    void finish_waitDidNotSucceed_cancelsJobAndItsRepetition(String result) throws IOException {
+    void finish_waitDidNotSucceed_cancelsJobAndRepeatedJob(String result) throws IOException {
         write("next-jobs", "8 etcd.service stop waiting");
         environment.put("SERVICE_RESULT", result);
 

@@ -252,7 +252,7 @@ final class InspectCommandsTest extends CtlFixture {
         assertEquals(0, assertOutContains("on etcd-3, run: etcd-agentctl recover --override data-unusable", result));
     }
 
-    /** etcd-agent-guard decides by the exit status. */
+    /** etcd-agent-guard relies on the exit status. */
     @ParameterizedTest
     @CsvSource({"PROCEED, 0", "WAIT, 1", "REFUSE, 3"})
     void guard_decision_determinesExitStatus(GuardResponse.Decision decision, int exitCode) throws IOException {

@@ -16,7 +16,7 @@ class AlarmFloodIT {
     private static final int FLOOD_SIZE = 40;
 
     @Test
-    void flood_isBoundedAndHidesNoType() throws Exception {
+    void flood_isBoundedAndKeepsEveryAlarmType() throws Exception {
         Alarm corrupt = new Alarm(new MemberId(-1), "CORRUPT");
         try (LocalCluster cluster = LocalCluster.plain(1);
                 TestConnections connections = TestConnections.plain();

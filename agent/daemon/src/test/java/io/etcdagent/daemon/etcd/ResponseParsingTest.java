@@ -36,7 +36,7 @@ class ResponseParsingTest {
     }
 
     @Test
-    void alarm_floodOfUnknownTypes_isBoundedAndHidesNoKnownType() {
+    void alarm_floodOfUnknownTypes_isBoundedAndKeepsKnownTypes() {
         Alarm corrupt = new Alarm(new MemberId(2), "CORRUPT");
         Stream<Alarm> flood =
                 IntStream.range(10, 6000).mapToObj(type -> new Alarm(new MemberId(1), Integer.toString(type)));

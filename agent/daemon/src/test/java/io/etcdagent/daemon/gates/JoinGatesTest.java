@@ -79,7 +79,7 @@ final class JoinGatesTest {
     }
 
     @Test
-    void check_defaultNameOrOnlyPeersOnLoopback_fails() {
+    void check_defaultNameOrLoopbackOnlyPeers_fails() {
         name = "default";
         assertFailed(GateId.UNIQUE_MEMBER);
         name = "m9";

@@ -34,7 +34,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Checks a real process, a copy of cat(1) named etcd, whose unit a fake systemctl describes. */
+/** Runs the check against a real process (a copy of cat(1) named etcd) and a fake systemctl. */
 final class PendingRestartCheckTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -88,7 +88,7 @@ final class PendingRestartCheckTest {
                 variables.entrySet().stream().map(Object::toString).toList());
     }
 
-    /** Replaces the binary by a rename, as a package manager does. */
+    /** Replaces the binary with a rename, as a package manager does. */
     private void installBinary(String source) throws IOException {
         Files.move(
                 Files.copy(Path.of(source).toRealPath(), directory.resolve("new")),
@@ -100,7 +100,7 @@ final class PendingRestartCheckTest {
         start(execStart.split(" ", -1));
     }
 
-    /** Starts a new invocation, and waits until a change to a file is distinguishable from its start. */
+    /** Starts a new invocation, and waits until a change to a file would be dated after the start. */
     private void start(String... argv) throws Exception {
         stop();
         ProcessBuilder builder = new ProcessBuilder(argv);
@@ -108,7 +108,7 @@ final class PendingRestartCheckTest {
         builder.environment().putAll(variables);
         process = builder.start();
         startCount++;
-        // cat echoes its input, which shows that a wrapper has executed it.
+        // cat echoes its input, which shows that any wrapper script has already exec'd it.
         process.getOutputStream().write('.');
         process.getOutputStream().flush();
         assertEquals('.', process.getInputStream().read());

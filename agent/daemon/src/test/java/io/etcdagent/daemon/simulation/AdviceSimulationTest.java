@@ -16,8 +16,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
- * Situations in which a {@link BadDay} once found that the advice led nowhere. They are scripted, because the schedule of
- * a seed changes with the code.
+ * Situations in which a {@link BadDay} once found that the advice was a dead end. They are scripted, because the
+ * schedule of a seed changes with the code.
  */
 @Tag("long")
 class AdviceSimulationTest {

@@ -536,8 +536,8 @@ final class BadDay {
     }
 
     /**
-     * Brings the members to one version after an interrupted upgrade or a start with a wrong version. The product reports
-     * mixed versions, but leaves the choice and the installation of a version to its user.
+     * Brings the members to one version after an interrupted upgrade or a start with a wrong version. The agent reports
+     * mixed versions, but leaves it to the operator to choose and install a version.
      */
     private void alignVersions() {
         while (true) {

@@ -151,7 +151,7 @@ final class BadDayInvariants {
         state.frozenUntilNanos = scheduler.deadlineAfter(duration);
     }
 
-    /** Notes a request that can change something while other commands run. */
+    /** Records a request that can change state while other commands are running. */
     void onBackgroundRequest() {
         eventCount++;
     }

@@ -19,7 +19,7 @@ import java.util.stream.Stream;
 
 /**
  * Runs many {@link BadDay} schedules for {@code packaging/tests/simulate.sh}. Each schedule appends one line to a file
- * in a directory, so that several processes can share the work, and an interrupted run can be continued.
+ * in a directory, so that several processes can share the work, and an interrupted run can be resumed.
  */
 final class BadDayRunner {
 
@@ -28,7 +28,7 @@ final class BadDayRunner {
 
     private static final int MAX_REASON_LENGTH = 200;
 
-    /** Ends every line, so that one that was cut off by an interruption is ignored. */
+    /** Terminates every line, so that a line truncated by an interruption can be ignored. */
     private static final String TERMINATOR = "\t.";
 
     private final Path results;
@@ -93,7 +93,7 @@ final class BadDayRunner {
         return !stuck;
     }
 
-    /** Prints the merged statistics and the violations. Returns whether there is no violation and no gap in coverage. */
+    /** Prints the merged statistics and the violations. Returns true if there are no violations or coverage gaps. */
     boolean report(PrintStream out) throws IOException {
         Statistics statistics = BadDay.newStatistics();
         Set<Long> finished = readResults(statistics);

@@ -51,7 +51,7 @@ class BadDayRunnerTest {
     }
 
     @Test
-    void findCoverageGaps_operationThatWasOnlyRefused_isGap() {
+    void findCoverageGaps_operationAlwaysRefused_isGap() {
         Statistics statistics = BadDay.newStatistics();
         int gaps = BadDay.findCoverageGaps(statistics).size();
 

@@ -33,7 +33,7 @@ class BadDaySimulationTest {
         return BadDay.operationNames();
     }
 
-    /** Some operations succeed in only one of a hundred random schedules, so these schedules begin with the operation. */
+    /** Some operations succeed in only 1% of random schedules, so these schedules begin with the operation. */
     @Tag("long")
     @ParameterizedTest
     @MethodSource("operationNames")

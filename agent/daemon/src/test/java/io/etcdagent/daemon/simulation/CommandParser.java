@@ -24,7 +24,7 @@ public final class CommandParser {
     private static final Pattern ASSIGNMENT = Pattern.compile("[A-Z_]+=.*");
     private static final Set<String> INFORMATIONAL_PROGRAMS =
             Set.of("journalctl", "findmnt", "df", "dmesg", "ss", "ip", "uptime", "etcd-agent", "etcd", "curl", "ls");
-    /** It adapts the agent's sandbox, which is not simulated. */
+    /** This program adapts the agent's sandbox, which is not simulated. */
     private static final String ADAPT_PROGRAM = "/usr/lib/etcd-agent/etcd-agent-adapt";
 
     /**

@@ -183,7 +183,7 @@ final class EtcdNode {
         return lines;
     }
 
-    /** Like {@link #log}, but without the warnings that come and go, so that a reader can follow it by its offset. */
+    /** Like {@link #log}, but without transient warnings, so that a reader can tail it by offset. */
     List<String> appendOnlyLog() {
         return List.copyOf(log.lines());
     }

@@ -216,7 +216,7 @@ class GuardSimulationTest {
         assertEquals(List.of(phase), kills);
     }
 
-    /** The second job is queued around the time at which the agent verifies the first restart. */
+    /** The second job is queued at about the time the agent verifies the first restart. */
     private static void repeatedRestartScenario(Scheduler scheduler) {
         Cluster cluster = Cluster.withInvariants(scheduler, 3);
         assertEquals(State.PROCEEDED, cluster.submit(cluster.host, Job.RESTART).awaitEnd());
@@ -323,7 +323,7 @@ class GuardSimulationTest {
 
     /** The job waits for the reboot lock of another member while its own member loses contact. */
     @Test
-    void restart_memberStopsServingWhileJobWaits_isExemptOnlyIfThatLasts() {
+    void restart_memberStopsServingWhileJobWaits_isExemptOnlyIfOutagePersists() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
             cluster.peer.submit(OperationKind.REBOOT_LOCK);

@@ -238,8 +238,8 @@ final class Scheduler {
     }
 
     /**
-     * Returns the number of runs for an expensive scenario: the given one if the system property {@code simulation.long}
-     * is true, and otherwise a fifth of it, which keeps the default test run short.
+     * Returns the number of runs for an expensive scenario: the given number if the system property
+     * {@code simulation.long} is true, and otherwise a fifth of it, which keeps the default test run short.
      */
     static int longRuns(int runs) {
         return Boolean.getBoolean("simulation.long") ? runs : Math.max(1, runs / 5);

@@ -11,7 +11,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
 
-/** One systemd job for etcd, and the run of etcd-agent-guard that holds it back. */
+/** One systemd job for etcd, and the run of etcd-agent-guard that delays it. */
 final class SimulatedGuard {
 
     /** The {@code GUARD_TIMEOUT} setting. */
@@ -33,7 +33,7 @@ final class SimulatedGuard {
 
     private State state = State.WAITING;
 
-    /** The time between the permission and the stop, during which systemd stops other units. */
+    /** The delay between the guard's approval and the stop, during which systemd stops other units. */
     private Duration stopDelay = Duration.ZERO;
 
     private SimulatedGuard(Scheduler scheduler, SimulatedHost host, Job job, Consumer<State> listener) {

@@ -21,7 +21,7 @@ final class SimulatedHooks implements Hooks {
         INSTALLS_TARGET,
         INSTALLS_NOTHING,
         INSTALLS_OTHER_PATCH,
-        /** The preflight refuses to start that version. */
+        /** The preflight check refuses to start that version. */
         INSTALLS_INCOMPATIBLE,
         FAILS_AFTER_INSTALLING,
         MISSING
@@ -46,7 +46,7 @@ final class SimulatedHooks implements Hooks {
         behavior = newBehavior;
     }
 
-    /** Returns how often the install hook was started. */
+    /** Returns how many times the install hook was started. */
     int installationCount() {
         return installationCount;
     }

@@ -425,7 +425,9 @@ final class SimulatedHost {
         changeSettings(settings -> settings.withVersion(version));
     }
 
-    /** Reverts {@link #setForceNewCluster}, and the installation of another minor version unless the data requires it. */
+    /**
+     * Reverts {@link #setForceNewCluster}, and the installation of another minor version unless the data requires it.
+     */
     void repairSettings() {
         NodeSettings installed = unit.settings().withForceNewCluster(false);
         NodeSettings reverted = installed.withVersion(initialVersion);

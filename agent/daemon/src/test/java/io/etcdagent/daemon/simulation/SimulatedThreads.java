@@ -11,7 +11,7 @@ import java.util.function.BooleanSupplier;
 /**
  * The threads on which simulations run. A seed produces the same run on platform threads and on virtual threads.
  *
- * @param monitorCheck returns whether the current thread holds a monitor, which is expensive to find out
+ * @param monitorCheck returns whether the current thread holds a monitor, which is expensive to determine
  */
 record SimulatedThreads(Executor executor, BooleanSupplier monitorCheck) {
 
@@ -45,7 +45,9 @@ record SimulatedThreads(Executor executor, BooleanSupplier monitorCheck) {
         });
     }
 
-    /** Uses reflection, because the tests are compiled for Java 17 and ThreadMXBean does not support virtual threads. */
+    /**
+     * Uses reflection, because the tests are compiled for Java 17 and ThreadMXBean does not support virtual threads.
+     */
     private static SimulatedThreads virtual() throws ReflectiveOperationException {
         Executor executor = (Executor)
                 Executors.class.getMethod("newVirtualThreadPerTaskExecutor").invoke(null);

@@ -143,7 +143,7 @@ final class SimulatedUnit implements EtcdUnit {
         node.configure(settings, dataDirectory);
     }
 
-    /** Replaces the binary. A copy stands for {@code /proc/PID/exe} of the processes that run this version. */
+    /** Replaces the binary. A copy represents {@code /proc/PID/exe} of the processes that run this version. */
     private void install(EtcdVersion version) {
         List.of(SimulatedDisk.ETCD_PROGRAM, executable(version))
                 .forEach(file -> disk.write(file, Content.of(version.toString())));

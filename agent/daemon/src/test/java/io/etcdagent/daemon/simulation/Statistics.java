@@ -57,7 +57,7 @@ final class Statistics {
         return line.toString();
     }
 
-    /** Adds the counts from a result of {@link #encode}. */
+    /** Adds the counts from a line produced by {@link #encode}. */
     synchronized void add(String encoded) {
         for (String field : encoded.isEmpty() ? new String[0] : encoded.split("\t", -1)) {
             String[] parts = field.split("=", -1);

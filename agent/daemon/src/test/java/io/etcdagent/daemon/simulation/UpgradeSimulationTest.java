@@ -40,7 +40,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Upgrades a cluster with faulty hooks, crashing agents and a hostile client of etcd. */
+/** Upgrades a cluster with faulty hooks, crashing agents and a malicious etcd client. */
 class UpgradeSimulationTest {
 
     private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
@@ -157,7 +157,7 @@ class UpgradeSimulationTest {
             assertEquals(List.of(), fixture.clients.missingFrom(data));
         }
 
-        /** Modifies the stored rollout as a client of etcd. */
+        /** Tampers with the stored rollout through an etcd client. */
         private void forge(String text, String replacement) throws Exception {
             String key = SimulatedAgent.KEYS.rollout(rollout().id());
             String value = fixture.etcd.committedKeys(key).get(0).value();
@@ -348,7 +348,7 @@ class UpgradeSimulationTest {
 
     @Test
     @Tag("long")
-    void memberPutBackOnOldVersion_pausesBeforeNextStop() {
+    void memberRevertedToOldVersion_pausesBeforeNextStop() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
             cluster.failSecondMember(Behavior.INSTALLS_NOTHING);

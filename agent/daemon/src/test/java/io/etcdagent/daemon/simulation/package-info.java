@@ -24,7 +24,8 @@
  *
  * <p><b>Long runs.</b> {@code packaging/tests/simulate.sh} runs any number of bad days in several processes, lists the
  * seeds that violate a guarantee, and merges the statistics. It is much faster than the tests, because it uses virtual
- * threads and the optimizing compiler. The expensive tests run all their seeds only with {@code -Dsimulation.long=true}.
+ * threads and the optimizing compiler. The expensive tests run all their seeds only with
+ * {@code -Dsimulation.long=true}.
  *
  * <p><b>Reproducing a failure.</b> A failure reports its seed and a trace that includes the agents' log. Rerun the test
  * with {@code -Dsimulation.seed=SEED}, which also disables the real-time limit for debugging. {@code
