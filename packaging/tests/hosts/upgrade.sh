@@ -239,7 +239,7 @@ run_suggested() {
 
 # reinstall_on HOST VERSION: brings back a member that is down.
 reinstall_on() {
-    run_suggested "$1" "to reinstall $2" && { await 20 member_is_healthy "$1" || run_suggested "$1" 'If etcd then stays down'; } &&
+    run_suggested "$1" "To reinstall $2" && { await 20 member_is_healthy "$1" || run_suggested "$1" 'If etcd is still down afterward'; } &&
         await 60 has_no_disruption
 }
 

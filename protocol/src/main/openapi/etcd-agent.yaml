@@ -1714,7 +1714,7 @@ components:
       type: object
       required: [memberName]
       properties:
-        memberName: { type: string, description: The member on whose host the file is. }
+        memberName: { type: string, description: The member whose host stores the file. }
         file: { type: string, description: The path of the verified backup. Absent while it is being created. }
 
     DbSizeChange:

@@ -93,7 +93,7 @@ public record RolloutView(
     /**
      * The backup that an upgrade creates before it stops a member.
      *
-     * @param memberName the member on whose host the file is
+     * @param memberName the member whose host stores the file
      * @param file the path of the verified backup, or null while it is being created
      */
     @Json

@@ -105,7 +105,7 @@ final class RequestOptions {
             return ifRequired ? OperationRequest.REBOOT_IF_REQUIRED : OperationRequest.REBOOT;
         }
 
-        /** Returns whether to restart only a member with a pending restart. A conditional reboot is a hook instead. */
+        /** Returns whether to skip members without a pending restart. A conditional reboot uses a hook instead. */
         boolean isRestartIfRequired() {
             return ifRequired && !reboot;
         }

@@ -51,7 +51,7 @@ public final class AgentClient {
     /** An unavailable node responds with this status and a complete health report. */
     private static final int HTTP_UNAVAILABLE = 503;
 
-    /** Added to the timeout of a request for an upgrade, for which every agent reads its member's WAL. */
+    /** Added to the timeout of an upgrade request, because every agent has to read its member's WAL. */
     private static final Duration UPGRADE_CHECK_TIMEOUT = Duration.ofMinutes(1);
 
     private static final byte[] NO_BODY = {};

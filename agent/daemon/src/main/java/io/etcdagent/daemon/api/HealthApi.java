@@ -194,7 +194,9 @@ public final class HealthApi implements AgentApi.Health {
         return steps;
     }
 
-    /** Returns whether the record's host does not even refuse connections, while the cluster has a quorum. */
+    /**
+     * Returns whether the cluster has a quorum and the record's host is unreachable (not just refusing connections).
+     */
     private boolean isHostUnreachable(DisruptionView disruption) {
         ClusterView cluster = monitor.latest().cluster();
         return !cluster.servingVoters().isEmpty()

@@ -109,7 +109,7 @@ public final class Backups implements AutoCloseable {
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
     private static final Duration SCAN_INTERVAL = Duration.ofMinutes(1);
 
-    /** Exceeds the time between two reads of the latest backup while the cluster has a quorum. */
+    /** An upper bound on the time between two reads of the latest backup while the cluster has a quorum. */
     private static final Duration MAX_READ_INTERVAL = SCAN_INTERVAL.plusSeconds(15);
 
     /** The delay before claiming a backup. Multiplied by the member's {@linkplain #rank rank}. */

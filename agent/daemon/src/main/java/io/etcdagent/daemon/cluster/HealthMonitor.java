@@ -48,8 +48,8 @@ public final class HealthMonitor implements AutoCloseable {
     private static final int INTERVALS_PER_FULL_CHECK = 6;
 
     /**
-     * For how many intervals a cluster counts as busy after a burst of writes. The rollback detector needs two full
-     * checks for a mark, and may miss one.
+     * The number of intervals for which a cluster is considered busy after a burst of writes. The rollback detector
+     * needs two full checks for a mark, and may miss one.
      */
     private static final int BUSY_INTERVALS = 4;
 

@@ -82,7 +82,7 @@ public record Keys(String prefix) {
         return backups() + "claim";
     }
 
-    /** Returns the prefix of the keys with which the agents check their hosts before an upgrade. */
+    /** Returns the prefix of the keys that the agents use for host checks before an upgrade. */
     public String hostChecks() {
         return prefix + "/host-checks/";
     }

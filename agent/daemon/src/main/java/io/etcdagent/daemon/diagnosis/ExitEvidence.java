@@ -17,7 +17,7 @@ final class ExitEvidence {
 
     private static final Pattern CANNOT_CREATE_DATA_DIRECTORY = Pattern.compile("cannot access data directory: mkdir ");
 
-    /** A process with less uptime may have exited after the unit state was read but before the log was. */
+    /** A process with less uptime may have exited after the unit state was read but before the log was read. */
     private static final Duration MIN_STABLE_UPTIME = Duration.ofMinutes(1);
 
     /** etcd's exit statuses after a fatal error and after a panic. */

@@ -203,7 +203,7 @@ public final class EtcdDiscovery {
         content.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in " + file)));
     }
 
-    /** Returns the environment files that may exist. A glob that cannot be expanded is returned as it is. */
+    /** Returns the environment files that may exist. A glob that cannot be expanded is returned as is. */
     private static List<Path> listEnvironmentFiles(ServiceDefinition service) {
         List<Path> files = new ArrayList<>();
         for (EnvironmentFileEntry entry : service.environmentFiles()) {

@@ -40,8 +40,8 @@ public final class EtcdSettings {
             + "|logger|log-(?:level|format|outputs?)|debug|metrics|proxy|v2-deprecation)");
 
     /**
-     * Matches the bootstrap settings. A member with data ignores them, and a recovered member runs with different
-     * values than its unit has.
+     * Matches the bootstrap settings. A member with data ignores them, and a recovered member runs with values that
+     * differ from those in its unit.
      */
     private static final Pattern BOOTSTRAP_SETTING = Pattern.compile("initial-.*|discovery.*");
 
@@ -140,7 +140,7 @@ public final class EtcdSettings {
         return values.keySet();
     }
 
-    /** Returns the sorted names of the settings that have another value in {@code next}, except for bootstrap settings. */
+    /** Returns the sorted names of the settings that differ in {@code next}, excluding bootstrap settings. */
     public List<String> findChanges(EtcdSettings next) {
         return Stream.concat(names().stream(), next.names().stream())
                 .distinct()

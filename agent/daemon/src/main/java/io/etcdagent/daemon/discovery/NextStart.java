@@ -14,7 +14,7 @@ import java.util.Optional;
  * @param command the command line of etcd, or of a wrapper whose effect is unknown
  * @param configFile empty if etcd has none or it is unreadable
  * @param runningSettings the settings of the running process; empty if there is none or it is not visible
- * @param sources the files from which the command and the settings come
+ * @param sources the files that define the command and the settings
  * @param user the user that the unit runs as; empty for root
  * @param reloadNeeded whether the unit's files have changed since systemd loaded them
  * @param errors the problems that will prevent the start, such as a missing environment file
@@ -37,8 +37,8 @@ public record NextStart(
      *
      * @param unitFiles the unit file and its drop-ins
      * @param environmentFiles the unit's environment files, including those that the agent cannot read
-     * @param configFile the current content of the config file that the running etcd names, which a wrapper may have
-     *     chosen. If the process is not visible, that of the next start
+     * @param configFile the current content of the config file used by the running etcd, which a wrapper may have
+     *     chosen. Falls back to the config file for the next start if the process is not visible
      */
     public record Sources(List<Path> unitFiles, List<Path> environmentFiles, Optional<ConfigFile> configFile) {}
 

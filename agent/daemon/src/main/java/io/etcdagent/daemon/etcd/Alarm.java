@@ -16,12 +16,12 @@ public record Alarm(MemberId member, String kind) {
     /** The names of etcd's {@code AlarmType} values, by number. jetcd's generated enum lacks {@code CORRUPT}. */
     private static final List<String> KINDS = List.of("NONE", "NOSPACE", "CORRUPT");
 
-    /** Exceeds the size of a practical cluster, in which each member can raise one alarm of each type. */
+    /** Larger than any realistic cluster size. Each member can raise one alarm of each type. */
     static final int MAX_PER_TYPE = 10;
 
     /**
-     * Returns the alarms that the agent works with, because any client of etcd can raise any number of them. Each type
-     * has its own limit, so that a flood cannot hide another type. All unrecognized types count as one.
+     * Caps the number of alarms that the agent processes, because any etcd client can raise any number of them. Each
+     * type has its own limit, so that a flood cannot hide another type. All unrecognized types share one limit.
      *
      * @return the alarms in a stable order, because etcd's order varies between calls and would look like a change
      */

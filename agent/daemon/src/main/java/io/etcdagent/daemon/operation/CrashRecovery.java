@@ -415,7 +415,7 @@ final class CrashRecovery {
 
     // Guarded stops
 
-    /** Either source suffices, because the checkpoint can be lost and the record can be removed by force. */
+    /** Either source is sufficient, because the checkpoint can be lost and the record can be removed by force. */
     private static boolean isGuardedStop(@Nullable OperationCheckpoint running, @Nullable Disruption disruption) {
         if (running != null && running.mayHaveStoppedEtcd()) {
             return running.kind() == OperationKind.GUARD;
@@ -447,7 +447,7 @@ final class CrashRecovery {
     /** Returns whether etcd is known to be running with no job that could stop it. */
     private boolean isRunningWithoutJob() {
         try {
-            // The job is read first, because a stop job that completes in between then shows in the state.
+            // Read the job first, so that a stop job that completes between the two reads is reflected in the state.
             return !unit.hasJob() && unit.state().isActive();
         } catch (UnitException e) {
             log.warn("{}", e.getMessage());

@@ -77,7 +77,7 @@ public final class Guard {
 
     private volatile @Nullable Refusal lastRefusal;
 
-    /** Until then, the local member counts as serving, because a recent request found it so. */
+    /** Until this deadline, the local member is assumed to be serving, because it was during a recent request. */
     private volatile Deadline servingUntil;
 
     public Guard(LocalEtcd localEtcd, HealthMonitor health, GateCheck gates, Operations operations, Time time) {
@@ -112,7 +112,10 @@ public final class Guard {
         }
     }
 
-    /** Returns why the job needs no lock, if that is so. Uses the latest health check, because a new one can be slow. */
+    /**
+     * Returns the reason if the job is exempt from the lock. Uses the latest health check, because a new one can be
+     * slow.
+     */
     private Optional<String> findExemption() throws InterruptedException {
         if (localEtcd.unit().isStopRequested() || isHookRunning()) {
             return Optional.of("It is part of an operation of the agent.");
@@ -127,7 +130,7 @@ public final class Guard {
         if (cluster.members().filter(list -> list.voters().size() < MIN_VOTERS).isPresent()) {
             return Optional.of("The cluster has fewer than three voters.");
         }
-        // Neither source suffices: the check may be outdated, and a read fails during any election.
+        // Neither source is sufficient on its own: the check may be stale, and a read fails during any election.
         if (cluster.localMember().filter(cluster::isServing).isPresent() || awaitLocalRead()) {
             servingUntil = time.after(ELECTION_TIMEOUT);
         } else if (servingUntil.isExpired()) {
@@ -187,7 +190,7 @@ public final class Guard {
         return waitOrRefuse(request, result.gates().isEmpty() ? describeCause(notice) : Gate.summary(result.gates()));
     }
 
-    /** Returns the operation when it has finished or, if that takes too long, while it is still running. */
+    /** Waits for the operation to finish and returns it. After a timeout, it may still be running. */
     private OperationView runOperation(OperationRequest request, String requestedBy)
             throws RequestRefusedException, InterruptedException {
         String id = operations
@@ -227,7 +230,7 @@ public final class Guard {
                 + ShellWords.quote(localEtcd.unit().name());
         return Notice.of("The " + describe(job) + " " + outcome)
                 .withDetail(reason)
-                .withNext("To see how to fix the cause", "etcd-agentctl gates")
+                .withNext("To see how to resolve this", "etcd-agentctl gates")
                 .withNext(new NextStep("To bypass the guard and risk an outage", bypass).optional());
     }
 

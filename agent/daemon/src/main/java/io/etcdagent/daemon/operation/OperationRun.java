@@ -408,7 +408,7 @@ public final class OperationRun {
 
     /**
      * Returns whether an earlier operation holds the disruption record for a stop of the local member. The record of a
-     * reboot lock counts only with its checkpoint, because crash recovery removes it otherwise.
+     * reboot lock is ignored without its checkpoint, because crash recovery would remove it.
      */
     boolean isRecordHeldForStop() throws CoordinationException, OperationStoreException {
         Disruption held =

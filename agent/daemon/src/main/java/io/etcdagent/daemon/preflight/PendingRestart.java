@@ -10,7 +10,7 @@ import java.util.Optional;
  * The changes that etcd will pick up only when it restarts.
  *
  * @param reasons one clause for each change
- * @param error the reason why changes may be missing, with its remedy
+ * @param error why some changes may have gone undetected, and how to fix that
  */
 public record PendingRestart(List<String> reasons, Optional<Notice> error) {
 
@@ -23,12 +23,12 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error) {
         return new PendingRestart(List.of(), Optional.of(error));
     }
 
-    /** Returns whether a change is known. If not, an {@link #error} means that there may still be one. */
+    /** Returns whether a change was detected. If not, an {@link #error} means that there may still be one. */
     public boolean isPending() {
         return !reasons.isEmpty();
     }
 
-    /** Returns the result in one line. */
+    /** Returns a one-line summary. */
     public String describe() {
         return isPending()
                 ? "Restart pending: " + String.join("; ", reasons) + "."

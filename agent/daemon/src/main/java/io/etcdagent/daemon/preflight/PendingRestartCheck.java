@@ -26,19 +26,22 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
- * Finds the changes to etcd's binary, settings and CA files since it started. Certificates and keys do not count,
+ * Finds the changes to etcd's binary, settings and CA files since it started. Certificates and keys are ignored,
  * because etcd reloads them. Thread-safe.
  *
- * <p>The binary, the flags and the variables are compared with the running process. It does not reveal the content of
- * other files, so the first check of an invocation saves their digests as a baseline. If a file was already modified
- * between the start and that check, its original content is unknown, and it counts as changed.
+ * <p>The binary, the flags and the variables are compared with the running process. The process does not reveal the
+ * content of other files, so the first check of an invocation saves their digests as a baseline. If a file was already
+ * modified between the start and that check, its original content is unknown, and it is treated as changed.
  */
 public final class PendingRestartCheck {
 
     /** The digest of an input whose content at the start is unknown. */
     private static final String UNKNOWN_DIGEST = "";
 
-    /** A later timestamp predates a backward step of the clock, and therefore says nothing about the start. */
+    /**
+     * A timestamp further in the future was written before the clock was set back, so it cannot be compared with the
+     * start time.
+     */
     private static final Duration MAX_TIMESTAMP_LEAD = Duration.ofSeconds(10);
 
     /**
@@ -76,7 +79,7 @@ public final class PendingRestartCheck {
         this.savedBaseline = baseline;
     }
 
-    /** Compares the running etcd with its next start. Calls systemd and rereads the files. */
+    /** Compares the running etcd with what the next start would use. Calls systemd and rereads the files. */
     public PendingRestart check() {
         try {
             UnitState state = unit.state();
@@ -153,7 +156,7 @@ public final class PendingRestartCheck {
             return Optional.empty();
         }
         Path program = nextStart.command().isEtcd() ? nextStart.program() : process.executablePath();
-        // Nothing is read while both paths lead to the same file.
+        // Nothing is read while both paths refer to the same file.
         boolean replaced = binaryCache.get(
                 List.of(ResultCache.fingerprint(process.executable()), ResultCache.fingerprint(program)),
                 () -> Files.mismatch(process.executable(), program) >= 0);
@@ -175,7 +178,8 @@ public final class PendingRestartCheck {
         List<StartupInput> inputs = new ArrayList<>(List.of(unitInput(nextStart)));
         if (comparableSettings(nextStart).isPresent()) {
             // systemd and launchers add variables, so only etcd's own are compared with the process. The others have no
-            // origin, because a file that was merely touched, or whose settings were reverted, would count as changed.
+            // origin, because a file that was merely touched, or whose settings were reverted, would be reported as
+            // changed.
             List<String> otherVariables = nextStart.command().environment().entrySet().stream()
                     .filter(variable -> !variable.getKey().startsWith("ETCD_"))
                     .map(variable ->

@@ -45,7 +45,9 @@ public final class PreflightMonitor implements AutoCloseable {
     private volatile @Nullable CheckView preflightCheck;
     private volatile @Nullable CheckView pendingRestartCheck;
 
-    /** The last invocation whose member responded. Null before the first health check. Confined to its thread. */
+    /**
+     * The last invocation in which the member responded. Null before the first health check. Confined to its thread.
+     */
     private @Nullable String servingInvocationId;
 
     private boolean firstPoll = true;

@@ -14,16 +14,16 @@ import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 /**
- * The settings that each minor version of etcd has removed. Given such a setting as a flag, etcd exits. Given it as a
- * variable or in the config file, etcd starts without the feature.
+ * The settings removed in each minor version of etcd. If one is passed as a flag, etcd exits. If it is set in the
+ * environment or the config file, etcd starts without the feature.
  *
- * <p>The source is a comparison of the flags and config keys of etcd 3.4.23, 3.5.37, 3.6.17 and 3.7.4.
+ * <p>Based on a comparison of the flags and config keys of etcd 3.4.23, 3.5.37, 3.6.17 and 3.7.4.
  */
 final class RemovedSettings {
 
     private static final String EXPERIMENTAL_PREFIX = "experimental-";
 
-    /** The values with which a setting turns its feature off. */
+    /** The values that disable a feature. */
     private static final Set<String> OFF_VALUES = Set.of("false", "f", "0", "0s", "off", "no");
 
     /** The settings that matter only to the v2 proxy or before a member has data. */
@@ -54,7 +54,7 @@ final class RemovedSettings {
             "experimental-snapshot-catch-up-entries", "snapshot-catchup-entries");
 
     /**
-     * What one minor version has removed.
+     * The settings and values removed in one minor version.
      *
      * @param names matches the flag names of the removed settings
      * @param values the removed value of each setting that still exists
@@ -76,7 +76,8 @@ final class RemovedSettings {
     private RemovedSettings() {}
 
     /**
-     * Returns a failed gate for each setting that the target version rejects, or ignores with an effect.
+     * Returns a failed gate for each setting that the target version rejects, or ignores in a way that changes
+     * behavior.
      *
      * @param isFlag tests whether a setting may be on etcd's command line
      */

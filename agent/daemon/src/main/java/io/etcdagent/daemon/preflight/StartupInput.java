@@ -55,7 +55,7 @@ record StartupInput(String name, List<String> values, List<Path> files, List<Pat
     }
 
     /**
-     * Returns whether a file, or a symbolic link that leads to it, was modified in the given period. Uses the ctime,
+     * Returns whether a file, or a symbolic link that points to it, was modified in the given period. Uses the ctime,
      * which a copy or a package manager does not preserve.
      */
     boolean wasModified(Instant from, Instant to) throws IOException {

@@ -35,7 +35,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Checks whether another version of etcd would start with this host's settings and data. That version is not installed
- * yet, so it cannot be asked as in {@link EtcdValidator}. Thread-safe.
+ * yet, so it cannot be run the way {@link EtcdValidator} does it. Thread-safe.
  */
 public final class UpgradeCheck {
 
@@ -61,7 +61,7 @@ public final class UpgradeCheck {
     /**
      * Creates the check without performing any I/O.
      *
-     * @param currentSettings supplies the settings of the running etcd, which locate its data
+     * @param currentSettings supplies the settings of the running etcd, which are used to locate its data
      */
     public UpgradeCheck(
             HostPreflight.NextStartReader reader, Supplier<Optional<EtcdSettings>> currentSettings, Time time) {
@@ -138,12 +138,12 @@ public final class UpgradeCheck {
         List<GateView> failures = new ArrayList<>();
         if (data.hasKeys()) {
             failures.add(v2Failure(
-                    "The latest snapshot has v2 keys, users or roles, with which etcd 3.6 does not start.",
+                    "The latest snapshot has v2 keys, users or roles, which prevent etcd 3.6 from starting.",
                     "Move them to the v3 API, and delete them and their directories (ETCDCTL_API=2 etcdctl rm --recursive). Then turn the v2 API off and "
                             + FORCE_SNAPSHOT));
         } else if (data.hasRequests()) {
             failures.add(v2Failure(
-                    "The WAL has v2 requests, on which etcd 3.6 panics. etcd 3.4 also logs one for each request to /health.",
+                    "The WAL has v2 requests, which cause etcd 3.6 to panic. etcd 3.4 also logs one for each request to /health.",
                     "If there are v2 keys, move them to the v3 API and delete them. With the v2 API off, "
                             + FORCE_SNAPSHOT));
         }

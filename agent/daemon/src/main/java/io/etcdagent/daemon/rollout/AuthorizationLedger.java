@@ -149,7 +149,10 @@ public final class AuthorizationLedger {
         return saved ? Claim.GRANTED : Claim.NOT_RECORDED;
     }
 
-    /** Discards the success of a hook that did not have its effect, so that the next authorization may repeat it. */
+    /**
+     * Forgets a successful hook run that did not have the intended effect, so that the next authorization can rerun the
+     * hook.
+     */
     synchronized void discardSuccess() {
         HookRun run = entry.hookRun();
         if (run != null) {

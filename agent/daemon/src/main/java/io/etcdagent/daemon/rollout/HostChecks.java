@@ -45,7 +45,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has every agent check its own host before an upgrade. The planning agent writes a request to etcd, and each other
+ * Asks every agent to check its own host before an upgrade. The planning agent writes a request to etcd, and each other
  * agent writes its result.
  *
  * <p>Both are authenticated with the cluster key, because a result contains advice that operators follow. A result names
@@ -164,7 +164,7 @@ public final class HostChecks {
         return members.stream().allMatch(member -> results.containsKey(member.id()));
     }
 
-    /** Lists each finding once, grouped by gate, with the members on whose hosts it was made. */
+    /** Lists each finding once, grouped by gate, with the affected members. */
     private static List<GateView> merge(List<RolloutMemberView> members, Map<String, List<GateView>> results) {
         GateView noResult = GateView.fail(
                         GateId.EVERY_HOST_CHECKED,
@@ -189,7 +189,7 @@ public final class HostChecks {
     }
 
     private static GateView onHosts(GateView finding, List<String> names) {
-        // The steps of the preflight apply to its own host.
+        // The preflight's next steps apply only to the host that ran it.
         List<NextStep> steps = finding.next().stream()
                 .map(step -> finding.is(GateId.PREFLIGHT) && step.target() == null ? step.on(names) : step)
                 .toList();

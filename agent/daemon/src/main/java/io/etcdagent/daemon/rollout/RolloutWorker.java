@@ -276,7 +276,7 @@ final class RolloutWorker {
         // The new operation will overwrite the checkpoint that shows the result of the previous one.
         recordHookResult();
         if (rollout.targetVersion().isPresent()) {
-            // The member does not run the target version, whatever a previous run of the hook has reported.
+            // The member is not running the target version, regardless of what a previous hook run reported.
             authorizer.ledger().discardSuccess();
         }
         String hook = rollout.view().hook();

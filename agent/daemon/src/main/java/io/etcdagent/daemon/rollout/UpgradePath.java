@@ -13,13 +13,13 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** The rules for which version of etcd may follow which. Makes no requests. */
+/** The rules for supported etcd upgrade paths. Makes no requests. */
 final class UpgradePath {
 
     /**
      * The rules for upgrading to one minor version from the previous one.
      *
-     * @param minSource the release that every member must have reached before
+     * @param minSource the release that every member must be running, at a minimum, before the upgrade
      * @param minTarget the first release without a known defect that corrupts data
      * @param notes the precautions that the agent cannot enforce
      */
@@ -35,7 +35,7 @@ final class UpgradePath {
                     List.of(
                             "Do not add etcd users or change their passwords until all members are upgraded. Members that run etcd 3.4 would store an empty password.")),
             // The member list in the database file can have promoted learners (etcd-io/etcd#19557) and removed members
-            // (etcd-io/etcd#20967). It is repaired since 3.5.26, and the guide requires 3.5.32.
+            // (etcd-io/etcd#20967). etcd 3.5.26 and later repair it, and the guide requires 3.5.32.
             new Step(new EtcdVersion(3, 5, 32), new EtcdVersion(3, 6, 0), List.of()),
             new Step(new EtcdVersion(3, 6, 11), new EtcdVersion(3, 7, 0), List.of()));
 
@@ -70,7 +70,7 @@ final class UpgradePath {
             return List.of();
         }
         String pointOfNoReturn =
-                "Upgrading the last member is the point of no return. The cluster version then rises to "
+                "Upgrading the last member is the point of no return. The cluster version then changes to "
                         + target.minorVersion() + ", and etcd " + oldest.minorVersion() + " no longer starts.";
         return Stream.concat(
                         Stream.of(pointOfNoReturn), findStep(target).stream().flatMap(step -> step.notes().stream()))
@@ -78,15 +78,15 @@ final class UpgradePath {
     }
 
     /**
-     * Checks that the responding members may go to the target version. Members may return to the cluster version, which
-     * is how an unfinished upgrade is reverted.
+     * Checks that the responding members can move to the target version. Members may return to the cluster version,
+     * which is how an unfinished upgrade is rolled back.
      */
     static GateView check(EtcdVersion target, ClusterView cluster) {
         EtcdVersion oldest = oldestVersion(cluster, target);
         Step step = findStep(target).orElse(null);
         if (cluster.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
             return fail(
-                    "A downgrade is enabled, so the cluster version cannot rise.",
+                    "A downgrade is enabled, so the cluster version cannot be upgraded.",
                     "Finish the downgrade, or cancel it with etcdctl downgrade cancel.");
         }
         if (target.isOlderThan(oldest.withoutPatch())) {

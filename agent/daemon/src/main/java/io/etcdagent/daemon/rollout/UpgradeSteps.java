@@ -36,9 +36,9 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What an upgrade adds to a rolling restart: a backup and a check before a member's step, a comparison of versions after
- * it, and a wait for the cluster version at the end. The methods that take a rollout return its next state, which the
- * caller writes. Only {@link #withRollbackSteps} is thread-safe.
+ * The steps that an upgrade adds to a rolling restart: taking a backup and running checks before a member restarts,
+ * verifying its version afterward, and waiting for the cluster version to be upgraded at the end. The methods that take
+ * a rollout return its next state, which the caller writes. Only {@link #withRollbackSteps} is thread-safe.
  */
 public final class UpgradeSteps {
 
@@ -47,9 +47,10 @@ public final class UpgradeSteps {
 
     private static final Duration BACKUP_TIMEOUT = Duration.ofHours(1);
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
-    private static final NextStep START_IF_DOWN = new NextStep("If etcd then stays down", "etcd-agentctl start");
+    private static final NextStep START_IF_DOWN =
+            new NextStep("If etcd is still down afterward", "etcd-agentctl start");
 
-    /** A wait that applies to one start or resumption of an upgrade. */
+    /** A deadline that is reset whenever an upgrade is started or resumed. */
     private record Wait(Rollout.@Nullable Authorization authorization, Deadline deadline) {}
 
     private final LocalEtcd localEtcd;
@@ -72,7 +73,7 @@ public final class UpgradeSteps {
     }
 
     static Notice alreadyUpgraded(EtcdVersion target) {
-        return Notice.of("Already runs etcd " + target + ".");
+        return Notice.of("Already running etcd " + target + ".");
     }
 
     /** Returns the version of the local member, or empty if it is unreachable. */
@@ -85,7 +86,7 @@ public final class UpgradeSteps {
         }
     }
 
-    /** Advances the backup, and then repeats the checks of the plan. Returns empty if the member may be stopped now. */
+    /** Starts or polls the backup, then reruns the upgrade checks. Returns empty if the member may be stopped now. */
     Optional<Rollout> prepare(Rollout rollout, RolloutMemberView localMember, EtcdVersion target) {
         if (rollout.backup().map(UpgradeBackup::file).isEmpty()) {
             return Optional.of(advanceBackup(rollout, localMember));
@@ -114,7 +115,7 @@ public final class UpgradeSteps {
     private Rollout advanceBackup(Rollout rollout, RolloutMemberView localMember) {
         Wait wait = backupWait;
         BackupTask task = backups.view().task();
-        // An operator's later request replaces the task, and its result says nothing about this backup.
+        // A later backup request from an operator replaces the task, so its result cannot be used for this backup.
         if (wait == null
                 || !isCurrent(wait, rollout)
                 || task == null
@@ -160,7 +161,7 @@ public final class UpgradeSteps {
         return rollout.withMember(Rollout.withState(member, RolloutMemberState.FAILED, notice, time.timestamp()));
     }
 
-    /** Returns the local member after a successful restart, as failed unless it runs the target version. */
+    /** Marks the local member as failed if it is not running the target version after its restart. */
     RolloutMemberView verify(RolloutMemberView localMember, EtcdVersion target) {
         Optional<EtcdVersion> version = runningVersion();
         if (version.equals(Optional.of(target))) {
@@ -175,7 +176,10 @@ public final class UpgradeSteps {
         return Rollout.withState(localMember, RolloutMemberState.FAILED, notice, time.timestamp());
     }
 
-    /** Fails the members that count as done but run another version, because it was reinstalled or the progress is forged. */
+    /**
+     * Marks completed members as failed if they are running a different version, either because that version was
+     * reinstalled or because the recorded progress was forged.
+     */
     static Rollout failRevertedMembers(Rollout rollout, EtcdVersion target, ClusterView cluster, String now) {
         Rollout result = rollout;
         for (Map.Entry<Member, EtcdVersion> entry :
@@ -190,7 +194,10 @@ public final class UpgradeSteps {
         return result;
     }
 
-    /** Ends an upgrade whose members are all done, once they run the target version and the cluster version has risen. */
+    /**
+     * Completes an upgrade whose members are all done, once they are running the target version and the cluster version
+     * has been upgraded.
+     */
     Rollout finish(Rollout rollout, EtcdVersion target) {
         ClusterView cluster = observer.observeCluster();
         Rollout verified = failRevertedMembers(rollout, target, cluster, time.timestamp());
@@ -219,12 +226,12 @@ public final class UpgradeSteps {
                 ? "the cluster version is "
                         + clusterVersion.map(EtcdVersion::minorVersion).orElse("unknown") + ", not "
                         + target.minorVersion() + "."
-                : "etcd " + target + " is not known to run on " + Member.labels(unconfirmed) + ".";
+                : "cannot confirm that etcd " + target + " is running on " + Member.labels(unconfirmed) + ".";
         return rollout.end(RolloutState.FAILED, Notice.of(rollout.title() + " failed: " + cause), time.timestamp());
     }
 
     /**
-     * Adds the way back to the previous version to a paused upgrade, unless the cluster version has risen.
+     * Adds rollback instructions to a paused upgrade, unless the cluster version has already been upgraded.
      *
      * @param view an authenticated upgrade, because the steps run its hook as root
      */
@@ -241,13 +248,15 @@ public final class UpgradeSteps {
         List<RolloutMemberView> failed = view.membersInState(RolloutMemberState.FAILED);
         List<NextStep> steps = new ArrayList<>();
         for (RolloutMemberView member : failed) {
-            steps.add(new NextStep("If etcd is down, to reinstall " + previous + " as root", reinstall)
+            steps.add(new NextStep("To reinstall " + previous + " if etcd is down (requires root)", reinstall)
                     .on(member.name()));
             steps.add(START_IF_DOWN.on(member.name()));
         }
-        // Resuming makes a failed member pending again, even if it is still down. A running member is down on purpose.
+        // Resuming resets a failed member to pending, even if it is still down. A member whose step is running is down
+        // intentionally.
         if (failed.isEmpty() && view.membersInState(RolloutMemberState.RUNNING).isEmpty()) {
-            steps.add(new NextStep("On a host where etcd is down, to reinstall " + previous + " as root", reinstall));
+            steps.add(new NextStep(
+                    "To reinstall " + previous + " on a host where etcd is down (requires root)", reinstall));
             steps.add(START_IF_DOWN);
         }
         steps.add(new NextStep(

@@ -16,7 +16,7 @@ import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 /**
- * The data of the v2 API that a member would load at its next start. etcd 3.6 does not start with either kind, see
+ * The v2 API data that a member would load at its next start. etcd 3.6 does not start with either kind; see
  * its {@code IsMetaStoreOnly} and {@code v2ToV3Request}.
  *
  * @param hasKeys whether the latest snapshot has v2 keys, users or roles

@@ -175,7 +175,7 @@ final class RecoverGateCheck implements OperationGates {
 
     /**
      * Returns the steps that clear the alarm in the cluster to be joined, which a diagnosis on this host does not cover.
-     * Clearing it requires every listed member, and this host no longer has the data of its former one.
+     * Clearing it requires every listed member, and this host no longer has its former member's data.
      */
     private List<NextStep> clearAlarmSteps(ClusterView cluster) {
         String servingHost = cluster.servingVoters().get(0).hostName();

@@ -69,12 +69,14 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     abstract Optional<DisruptionRecord.StoredDisruption> readOwnedRecord(String operationId)
             throws CoordinationException;
 
-    /** Returns the agent to the cluster that it followed before the operation. Called once the record is removed. */
+    /**
+     * Switches the agent back to the cluster that it followed before the operation. Called once the record is removed.
+     */
     void switchBack(OperationCheckpoint checkpoint) {}
 
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
-        // In the earlier phases, the agent may still follow a cluster that has lost its quorum for good.
+        // In the earlier phases, the agent may still follow a cluster that has permanently lost its quorum.
         Optional<DisruptionRecord.StoredDisruption> stored = PhaseRules.mayHaveWrittenRecord(checkpoint.phase())
                 ? readOwnedRecord(checkpoint.operationId())
                 : Optional.empty();
