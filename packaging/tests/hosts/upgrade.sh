@@ -224,7 +224,7 @@ exec_plain_member() {
 faulty_hook_pauses() {
     for_each_host install_hook faulty "$2" && exits_with 1 upgrade "$1" faulty && log "$output" && output_contains "$3" || return 1
     output_contains 'paused automatically' || return 1
-    [[ $output =~ as\ root,\ run\ on\ ([a-z0-9]+) ]] || fail "no way back is suggested" || return 1
+    [[ $output =~ requires\ root\),\ run\ on\ ([a-z0-9]+) ]] || fail "no rollback is suggested" || return 1
     failed_host=${BASH_REMATCH[1]}
     for_each_host install_hook faulty "exec $archive_hook \$1"
 }

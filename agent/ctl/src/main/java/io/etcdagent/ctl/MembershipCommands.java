@@ -65,8 +65,8 @@ final class MembershipCommands {
                 "Run this on any other host. Also deletes the member's disruption record, so that other members can"
                         + " be restarted again. To remove a running member, run 'etcd-agentctl leave' on its"
                         + " host.",
-                "Refused if the member is responding. A host that is powered off cannot be distinguished from a network"
-                        + " partition, so you must confirm its loss with --override host-lost.",
+                "Refused if the member is responding. A powered-off host is indistinguishable from a partitioned"
+                        + " one, so you must confirm that the host is lost with --override host-lost.",
                 "Gates that can be overridden: host-lost."
             },
             footer = {

@@ -174,7 +174,7 @@ final class RolloutCommands {
             name = "rollout",
             synopsisSubcommandLabel = "[status|watch|pause|resume|abort|history]",
             description = {
-                "Watch or control an operation on all members",
+                "Watch or control a cluster-wide operation",
                 "A rollout is a rolling restart, an upgrade or a defragmentation of all members. These commands work on any node."
             },
             footer = {"  etcd-agentctl rollout", "  etcd-agentctl rollout pause --reason 'disk alert on etcd-2'"})

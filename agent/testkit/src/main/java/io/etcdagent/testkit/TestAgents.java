@@ -169,7 +169,8 @@ public final class TestAgents implements AutoCloseable {
     }
 
     /**
-     * Creates the agent of another host without starting it. Its etcd bootstraps a cluster of its own, as it does after the installation of a package. The other methods ignore this agent, except for {@link #close}.
+     * Creates an agent on an additional host without starting it. Its etcd bootstraps a standalone cluster, as it would
+     * after a fresh package installation. The other methods ignore this agent, except for {@link #close}.
      *
      * @param etcdSettings environment variables that override etcd's defaults for this host; the host itself is appended to {@code ETCD_INITIAL_CLUSTER}
      */

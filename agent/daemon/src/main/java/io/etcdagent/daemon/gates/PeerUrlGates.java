@@ -124,7 +124,8 @@ public final class PeerUrlGates {
                                 .onlyIf(NextStep.Condition.HOST_LOST));
             }
         }
-        return pass("The member list has " + join(local.peerUrls()) + ", and etcd's settings have " + join(urls) + ".");
+        return pass("The registered peer URL is " + join(local.peerUrls()) + ", and the configured one is " + join(urls)
+                + ".");
     }
 
     /** Soft, because NAT or a proxy may forward the advertised address. */

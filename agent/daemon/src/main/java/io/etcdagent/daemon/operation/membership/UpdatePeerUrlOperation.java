@@ -91,9 +91,9 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     private Optional<OperationResult> skipIfUpToDate() {
         HealthObservation observation = services.observer().observe();
         return isListed(gates.urls(), observation.cluster()) && !needsRestart(observation)
-                ? Optional.of(OperationResult.skipped(
-                        Notice.of("The peer URL of " + run.node().label() + " is up to date. Nothing was changed.")
-                                .withDetail("The member list and etcd's settings both have " + describeUrls() + ".")))
+                ? Optional.of(OperationResult.skipped(Notice.of(
+                                "The peer URL of " + run.node().label() + " is up to date. Nothing was changed.")
+                        .withDetail("The registered and the configured peer URL are both " + describeUrls() + ".")))
                 : Optional.empty();
     }
 
