@@ -11,12 +11,12 @@ usage: bash packaging/tests/simulate.sh [--first SEED] [--count N] [--jobs N] [-
        bash packaging/tests/simulate.sh --trace SEED DIRECTORY
 
 Runs random schedules of the bad-day simulation in several processes, and continues after a violation. Then prints how
-often each operation and each fault occurred, and the seeds that violated a guarantee. Exits with status 1 if there is a
+often each operation and each fault occurred, and the seeds that violated an invariant. Exits with status 1 if there is a
 violation, an operation that never succeeded, or a fault that never occurred.
 
 The first run copies the classes to DIRECTORY, so the working tree may be changed and rebuilt meanwhile. Each result is
 saved at once. To continue after an interruption, repeat the command. To test other code, use another directory.
-DIRECTORY/violations has the history, the dialogue and the last steps of each violation.
+DIRECTORY/violations has the history, the transcript and the last steps of each violation.
 
   --first SEED      the first seed (default: 0)
   --count N         the number of schedules (default: 100000)

@@ -22,7 +22,7 @@ address=10.77.0.11
 
 # --- Setup ------------------------------------------------------------------------------------------
 
-# write_settings LINE…: writes /etc/default/etcd. Like the next functions, it must be called before the host boots.
+# write_settings LINE…: writes /etc/default/etcd. Like the functions below, it must be called before the host boots.
 write_settings() { printf '%s\n' "$@" >"$(host_root host1)/etc/default/etcd"; }
 
 write_client_urls() {

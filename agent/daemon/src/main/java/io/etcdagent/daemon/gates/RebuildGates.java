@@ -204,7 +204,7 @@ public final class RebuildGates {
             return fail(
                     "The cluster has a quorum: linearizable reads succeed on " + labels(servingVoters) + ".",
                     new NextStep("To replace only this member", "etcd-agentctl recover").optional(),
-                    stop.withPurpose("To prepare for restoring the whole cluster from a backup"));
+                    stop.withPurpose("Before restoring the whole cluster from a backup"));
         }
         long runningVoters = runningPeers.stream().filter(Peer::voter).count()
                 + (context.local().aliveVoter() ? 1 : 0);

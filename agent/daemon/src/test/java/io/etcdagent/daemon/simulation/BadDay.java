@@ -531,7 +531,7 @@ final class BadDay {
         } catch (DeadEndException e) {
             throw invariants.violation("the repair failed: " + e.getMessage());
         }
-        invariants.checkRepaired(operator.dialogue());
+        invariants.checkRepaired(operator.transcript());
         statistics.record(operator.changes() == 0 ? "end: healthy without a command" : "end: healthy after the advice");
     }
 

@@ -421,8 +421,8 @@ final class BadDayInvariants {
     }
 
     /** Once the product reports a healthy cluster, there is one, and it has no unfinished work. */
-    void checkRepaired(String dialogue) {
-        String suffix = "\nDialogue:\n" + dialogue;
+    void checkRepaired(String transcript) {
+        String suffix = "\nTranscript:\n" + transcript;
         List<ServingCluster> clusters = etcd.servingClusters();
         require(
                 clusters.stream().anyMatch(this::isHealthy),

@@ -19,7 +19,7 @@ record EtcdExit(Cause cause, String message) {
         PEERS_UNREACHABLE(1),
         INITIAL_CLUSTER_MISMATCH(1),
         VERSION_TOO_OLD(1),
-        /** The leader remembers that the member has acknowledged entries that it no longer has. */
+        /** The member's log ends before the leader's match index for it. */
         LOG_BEHIND(2),
         /** {@code --force-new-cluster} was used on a learner. */
         NO_VOTERS(2),

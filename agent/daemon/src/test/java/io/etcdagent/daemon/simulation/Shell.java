@@ -48,7 +48,7 @@ final class Shell {
     /**
      * What a command prints.
      *
-     * @param summary the text for the dialogue, which no decision depends on
+     * @param summary the text for the transcript, which no decision depends on
      */
     record Output(Outcome outcome, String summary, List<NextStep> steps) {
 

@@ -70,7 +70,7 @@ final class SimulatedOperator {
     private final Scheduler scheduler;
     private final Inventory inventory;
     private final Shell shell;
-    private final List<String> dialogue = new ArrayList<>();
+    private final List<String> transcript = new ArrayList<>();
     private final Map<String, Integer> effectsBySituation = new HashMap<>();
     private final Map<SimulatedHost, HealthReport> reports = new LinkedHashMap<>();
     private final List<Task> tasks = new ArrayList<>();
@@ -109,8 +109,8 @@ final class SimulatedOperator {
         return changes;
     }
 
-    String dialogue() {
-        return String.join("\n", dialogue);
+    String transcript() {
+        return String.join("\n", transcript);
     }
 
     /** Runs {@code health} on all hosts in a random order, and returns whether each host that is not lost has responded. */
@@ -310,19 +310,19 @@ final class SimulatedOperator {
     }
 
     private void say(String action) {
-        dialogue.add(String.format(Locale.ROOT, "%9.1f  %s", scheduler.nanos() / 1e9, action));
+        transcript.add(String.format(Locale.ROOT, "%9.1f  %s", scheduler.nanos() / 1e9, action));
     }
 
     private void say(String command, String output, List<NextStep> steps) {
         say(command);
         if (!output.strip().equals(Outcome.SUCCEEDED.toString())) {
-            dialogue.add("             " + output);
+            transcript.add("             " + output);
         }
-        steps.forEach(step -> dialogue.add(
+        steps.forEach(step -> transcript.add(
                 "               " + (step.condition() == null ? "" : "[" + step.condition() + "] ") + step.text()));
     }
 
     private DeadEndException deadEnd(String reason) {
-        return new DeadEndException(reason + "\nDialogue:\n" + dialogue());
+        return new DeadEndException(reason + "\nTranscript:\n" + transcript());
     }
 }

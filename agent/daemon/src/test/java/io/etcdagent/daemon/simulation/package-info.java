@@ -20,7 +20,7 @@
  * <p><b>The bad day.</b> {@link BadDay} runs random commands and every {@link Fault} on a cluster of a random size, while
  * {@link BadDayInvariants} checks the guarantees. When the faults end, {@link SimulatedOperator} must repair the cluster
  * with only the commands that the product prints, which {@link Shell} runs on the simulated hosts. A failure starts with
- * the operator's dialogue and a short history. {@code BadDaySimulationTest} prints the {@link Statistics} of all runs.
+ * the operator's transcript and a short history. {@code BadDaySimulationTest} prints the {@link Statistics} of all runs.
  *
  * <p><b>Long runs.</b> {@code packaging/tests/simulate.sh} runs any number of bad days in several processes, lists the
  * seeds that violate a guarantee, and merges the statistics. It is much faster than the tests, because it uses virtual

@@ -260,7 +260,7 @@ public final class BoltFile implements Closeable {
         if (overflow >= meta.highWaterMark() - id) {
             throw corruptionException(
                     id * pageSize + 12,
-                    "page " + id + " has " + overflow + " overflow pages, which exceeds the high-water mark");
+                    "page " + id + " has " + overflow + " overflow pages, which extend past the high-water mark");
         }
         if (length > MAX_PAGE_BYTES) {
             throw corruptionException(

@@ -93,7 +93,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
         return isListed(gates.urls(), observation.cluster()) && !needsRestart(observation)
                 ? Optional.of(OperationResult.skipped(Notice.of(
                                 "The peer URL of " + run.node().label() + " is up to date. Nothing was changed.")
-                        .withDetail("The registered and the configured peer URL are both " + describeUrls() + ".")))
+                        .withDetail("The registered and configured peer URLs are both " + describeUrls() + ".")))
                 : Optional.empty();
     }
 
