@@ -65,7 +65,7 @@ class ReplacementProcedureTest {
 
         OperationResult result = undoRefusedRebuild();
 
-        assertEquals(OperationState.REFUSED, result.state());
+        assertEquals(OperationState.FAILED, result.state());
         assertEquals(0, startCount);
         assertFalse(result.message().contains(OperationKind.REBUILD.noChangeMessage()), result.message());
         assertEquals(
