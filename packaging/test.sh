@@ -40,8 +40,9 @@ exit_skipped=77
 
 # Columns: SUITE LANE NAME MINUTES NEEDS. The jobs of a lane run sequentially, each after the jobs in NEEDS have passed.
 # MINUTES is the timeout: 1.5 times the typical duration, plus time for downloads or compilation on the first run. A
-# job in the lane "any" runs in the first lane that reaches it. "root" means root on Debian, which is required for test
-# hosts. All jobs wait for the build, so only essential work runs in parallel with it.
+# job in the lane "any" runs in the first lane that reaches it, and the lane "last" starts after all others have finished.
+# "root" means root on Debian, which is required for test hosts. All jobs wait for the build, so only essential work runs
+# in parallel with it.
 all_jobs() {
     cat <<'END'
 always  java   build           12  -
@@ -71,6 +72,7 @@ all     any    etcd-3.7        11  root,packages,fetch
 short   hosts  quickstart       4  build,fetch
 all     any    all-quickstart  12  build,fetch
 always  hosts  lint             5  -
+all     last   guard-delays     8  root,packages,fetch
 END
 }
 
@@ -159,7 +161,13 @@ job_etcd-3.7() { run_host_tests_with 3.7 rolling_restart_under_load backup_rehea
 job_layouts() { run_host_tests --etcd 3.5 --suite layouts "$@"; }
 job_power-cuts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --suite power_cuts "$@"; }
 job_large-database() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.5 --suite large_database "$@"; }
-job_guard() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 --suite guard "$@"; }
+job_guard() {
+    local scenarios
+    mapfile -t scenarios < <(run_host_tests --list | grep '^guard_' | grep -vx guard_never_traps_operator)
+    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 "${@:-${scenarios[@]}}"
+}
+# This scenario limits each delay to one second, so it must not compete with other jobs for the CPU.
+job_guard-delays() { run_host_tests --etcd 3.4 guard_never_traps_operator; }
 job_guard-five() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1650} run_host_tests --etcd 3.5 --hosts 5 guard_serializes_restarts; }
 job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
 # On the first run, building each of these versions takes about 4 minutes of the timeout.
@@ -346,6 +354,9 @@ main() {
         run_lane "$lane" &
         lanes+=($!)
     done
+    wait "${lanes[@]}"
+    run_lane last &
+    lanes=($!)
     wait "${lanes[@]}"
     trap - EXIT
     print_report
