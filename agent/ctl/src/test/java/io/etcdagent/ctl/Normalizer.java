@@ -58,7 +58,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("\\b[0-9a-f]{12,32}\\b", "<id>");
         addRule("(?<=  )3\\.\\d+\\.\\d+(?=  )", "<version>");
         addRule(
-                "(?<=upgrade |Target version: |runs etcd |run etcd |cluster version is )3\\.\\d+(\\.\\d+)?",
+                "(?<=upgrade |Target version: |running etcd |run etcd |cluster version is )3\\.\\d+(\\.\\d+)?",
                 "<version>");
         addRule("\\b\\d+(\\.\\d+)? (KiB|MiB|GiB|TiB)\\b|(?<=freed )nothing", "<size>");
         addRule("(?m)^ +\\d[\\dms.]*s(?=  )", "  <elapsed>");
