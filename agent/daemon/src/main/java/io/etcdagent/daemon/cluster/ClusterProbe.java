@@ -296,6 +296,10 @@ public final class ClusterProbe {
         for (Member member : list.map(MemberList::members).orElse(List.of())) {
             observations.add(targetFor(member).findResponse(responses).toObservation(member));
         }
+        observations.stream()
+                .filter(observation -> observation.isHealthy() && observation.isLeader())
+                .toList()
+                .forEach(leader -> rejectDivergedFollowers(leader, observations, deadline));
         AlarmsResult alarms = list.isPresent()
                 ? readAlarms(observations, withAlarms, deadline)
                 : new AlarmsResult(List.of(), localResponse.statusFailure());
@@ -313,6 +317,37 @@ public final class ClusterProbe {
                 .build();
         lastView = view;
         return view;
+    }
+
+    /**
+     * Fails the read of each follower that has committed entries that its leader lacks, which happens if the disks of a
+     * majority were rolled back. Such a follower ignores the leader's entries (handleAppendEntries in etcd-io/raft), and
+     * answers linearizable reads from its own data until the leader's commit index overtakes it.
+     */
+    private void rejectDivergedFollowers(
+            MemberObservation leader, List<MemberObservation> observations, Deadline deadline) {
+        MemberStatus firstStatus = leader.status().orElseThrow();
+        if (observations.stream().noneMatch(observation -> contradicts(observation, firstStatus))) {
+            return;
+        }
+        try {
+            // The members were queried in parallel, so only a later status of the leader is conclusive.
+            EtcdConnection connection = connections.get(leader.endpoint().orElseThrow());
+            connection.linearizableRead(deadline.remainingAtMost(CALL_TIMEOUT));
+            MemberStatus status = connection.status(deadline.remainingAtMost(CALL_TIMEOUT));
+            observations.replaceAll(
+                    observation -> contradicts(observation, firstStatus) && contradicts(observation, status)
+                            ? observation.withReadFailure("its log has diverged from that of the leader")
+                            : observation);
+        } catch (EtcdException e) {
+            log.debug("Cannot read the position of {}: {}", leader.member().label(), e.getMessage());
+        }
+    }
+
+    private static boolean contradicts(MemberObservation follower, MemberStatus leaderStatus) {
+        return follower.status()
+                .filter(status -> status.hasEntriesMissingFrom(leaderStatus))
+                .isPresent();
     }
 
     private ProbeTarget localTarget() {

@@ -152,6 +152,11 @@ public record ClusterView(
             return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
         }
 
+        MemberObservation withReadFailure(String reason) {
+            return new MemberObservation(
+                    member, endpoint, status, Optional.of(reason), statusFailure, liveness, tlsFailure);
+        }
+
         public MemberObservation withLiveness(Liveness newLiveness) {
             return new MemberObservation(member, endpoint, status, readFailure, statusFailure, newLiveness, tlsFailure);
         }

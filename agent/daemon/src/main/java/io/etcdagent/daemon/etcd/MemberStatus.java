@@ -74,6 +74,18 @@ public record MemberStatus(
         return errors.isEmpty() && !isBefore34(version);
     }
 
+    /**
+     * Returns whether this member follows the given leader, but has committed an entry that the leader's status does not
+     * include. Different terms at the same applied index identify different entries.
+     */
+    public boolean hasEntriesMissingFrom(MemberStatus leaderStatus) {
+        return clusterId.equals(leaderStatus.clusterId)
+                && leader.equals(leaderStatus.memberId)
+                && !isLeader()
+                && (Long.compareUnsigned(raftIndex, leaderStatus.raftIndex) > 0
+                        || (raftAppliedIndex == leaderStatus.raftAppliedIndex && raftTerm != leaderStatus.raftTerm));
+    }
+
     public boolean isLeader() {
         return leader.equals(memberId) && !leader.isNone();
     }
