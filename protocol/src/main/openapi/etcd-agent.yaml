@@ -1298,8 +1298,8 @@ components:
          name-not-in-initial-cluster, peer-url-not-in-initial-cluster, host-not-found, v2-leftovers, version-too-old,
          removal-applied-twice, removed, initial-cluster-mismatch, peer-url-mismatch, bootstrap-peers-unreachable,
          two-clusters, lost-writes, ca-not-reloaded, cluster-id-mismatch, member-id-mismatch, member-not-started,
-         certificate-expired, certificate-authority, certificate-names, tls-rejected, no-quorum, quorum-unknown,
-         corrupt, no-space, member-absent, member-flapping,
+         certificate-expired, certificate-authority, certificate-names, tls-rejected, member-stalled, no-quorum,
+         quorum-unknown, corrupt, no-space, member-absent, member-flapping,
          clock-drift, peer-unreachable, slow-disk, settings-rejected, crashed-loading-data,
          unknown-error, preflight, start-blocked, cluster-replaced, cluster-rebuilt]
 

@@ -66,6 +66,7 @@ public enum DiagnosisId implements WireEnum {
     TLS_REJECTED,
 
     // Cluster state and performance
+    MEMBER_STALLED,
     NO_QUORUM,
     QUORUM_UNKNOWN,
     CORRUPT,

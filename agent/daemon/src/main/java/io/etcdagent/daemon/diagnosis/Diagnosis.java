@@ -44,7 +44,7 @@ final class Diagnosis {
             return switch (failure.kind()) {
                 case DATA, EXIT -> true;
                 case CAUSE -> failure.severity() == Severity.FATAL;
-                case UNIT_STATE, FALLBACK -> false;
+                case UNIT_STATE, SYMPTOM, FALLBACK -> false;
             };
         }
     }
@@ -131,6 +131,7 @@ final class Diagnosis {
                         .filter(Match::canExplainExit)
                         .anyMatch(match -> !beforeDataOpened || match.line().isPresent() || !match.forbidsStart());
             }
+            case SYMPTOM -> matches.indexOf(candidate) > 0;
             case CAUSE, DATA, EXIT -> false;
         };
     }

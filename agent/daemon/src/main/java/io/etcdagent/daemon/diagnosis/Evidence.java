@@ -19,6 +19,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import java.net.URI;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
@@ -50,6 +51,9 @@ record Evidence(
 
     private static final Pattern ID_MISMATCH =
             Pattern.compile("streaming request ignored \\(ID mismatch|ignored streaming request; ID mism");
+
+    /** How long a member may take to catch up after its start before it counts as stalled. */
+    private static final Duration CATCH_UP_TIMEOUT = Duration.ofMinutes(1);
 
     /** A three-valued predicate on the evidence. */
     @FunctionalInterface
@@ -287,6 +291,31 @@ record Evidence(
         return joining
                 ? ConditionResult.unmet("This node was added to the cluster but has not joined yet.")
                 : ConditionResult.met(localLabel() + " previously joined this cluster.");
+    }
+
+    /**
+     * Met if etcd has been running for a while, and either has not become ready or fails to serve although it follows a
+     * leader. A ready member that does not respond may only be rejecting this agent.
+     */
+    ConditionResult stalled() {
+        UnitState unit = observation.unit().orElse(null);
+        Member member = localMember().orElse(null);
+        if (unit == null
+                || member == null
+                || unit.mainPid() == 0
+                || unit.since().isEmpty()) {
+            return ConditionResult.unknown("The member is not known to be running.");
+        }
+        boolean overdue = unit.since().get().plus(CATCH_UP_TIMEOUT).isBefore(observation.observedAt());
+        boolean behind = cluster()
+                .status(member.id())
+                .map(status -> !status.leader().isNone())
+                .orElseGet(() -> unit.activeState() == ActiveState.ACTIVATING
+                        && invocationLog().stage() != InvocationLog.Stage.LOADING_DATA);
+        return ConditionResult.metIfPresent(cluster()
+                .unavailableReason(member)
+                .filter(reason -> overdue && behind)
+                .map(reason -> reason + "."));
     }
 
     ConditionResult quorumWithoutMember() {

@@ -66,6 +66,8 @@ record Failure(
         DATA,
         /** Describes only how the unit stopped, which is irrelevant if the data is unusable. */
         UNIT_STATE,
+        /** Has many possible causes, and is only reported if no earlier entry of the catalog matches. */
+        SYMPTOM,
         /** Explains etcd's exit line without a log pattern. */
         EXIT,
         /** Like {@link #EXIT}, but only reported if no other failure explains the exit. */

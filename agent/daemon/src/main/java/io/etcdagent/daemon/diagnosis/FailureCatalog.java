@@ -7,6 +7,7 @@ import static io.etcdagent.daemon.diagnosis.Evidence.unitResult;
 import static io.etcdagent.daemon.diagnosis.Failure.Kind.DATA;
 import static io.etcdagent.daemon.diagnosis.Failure.Kind.EXIT;
 import static io.etcdagent.daemon.diagnosis.Failure.Kind.FALLBACK;
+import static io.etcdagent.daemon.diagnosis.Failure.Kind.SYMPTOM;
 import static io.etcdagent.daemon.diagnosis.Failure.Kind.UNIT_STATE;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.BLOCKING;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.DEGRADED;
@@ -567,6 +568,16 @@ final class FailureCatalog {
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
             // Cluster state and performance
+            failure(DiagnosisId.MEMBER_STALLED, BLOCKING)
+                    .kind(SYMPTOM)
+                    .provenBy(Evidence::stalled, Evidence::quorumWithoutMember)
+                    .describe("{member} is running but does not keep up with the cluster.")
+                    .explain(
+                            "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
+                    .nextStep("Check etcd's log, and wait if the member is making progress", "{log}")
+                    .manualStep("Check the disk, and the firewall rules for the peer port.")
+                    .nextStep(NextSteps::replaceStalledMember)
+                    .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_QUORUM, BLOCKING)
                     .logPatterns("failed to publish local member to cluster through raft")
                     .logPatterns("etcdserver: request timed out")

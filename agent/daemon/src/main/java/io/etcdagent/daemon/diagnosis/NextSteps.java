@@ -75,7 +75,7 @@ final class NextSteps {
                         .optional(),
                 new NextStep("Once those members are stopped, run on this host", "etcd-agentctl rebuild").optional(),
                 NextStep.manual("To discard this member's writes instead, follow the remaining steps.")));
-        steps.addAll(discard(evidence, "writes discarded"));
+        steps.addAll(discard(evidence, "writes discarded", /* needsStop= */ true));
         return steps;
     }
 
@@ -116,7 +116,7 @@ final class NextSteps {
         if (mayBootstrapOnRestart(evidence)) {
             steps.add(new NextStep("Stop the restart loop, which could bootstrap an empty cluster", "{stop}"));
         }
-        steps.addAll(replace(evidence, RECOVER));
+        steps.addAll(replace(evidence, RECOVER, /* needsStop= */ true));
         return steps;
     }
 
@@ -136,17 +136,26 @@ final class NextSteps {
     }
 
     static List<NextStep> replaceStrayMember(Evidence evidence) {
-        return discard(evidence, "stray cluster");
+        return discard(evidence, "stray cluster", /* needsStop= */ true);
+    }
+
+    /** Suggests no stop, because the recovery stops a stalled member itself once its gates have passed. */
+    static List<NextStep> replaceStalledMember(Evidence evidence) {
+        List<NextStep> steps = new ArrayList<>(
+                List.of(NextStep.manual("Only if the member does not catch up, follow the remaining steps.")));
+        steps.addAll(discard(evidence, "member stalled", /* needsStop= */ false));
+        return steps;
     }
 
     /** Intact data may contain unique writes, so the operator must override a gate to replace the member. */
-    private static List<NextStep> discard(Evidence evidence, String reason) {
-        return replace(evidence, RECOVER + " --override data-unusable --reason " + ShellWords.quote(reason)).stream()
+    private static List<NextStep> discard(Evidence evidence, String reason, boolean needsStop) {
+        String command = RECOVER + " --override data-unusable --reason " + ShellWords.quote(reason);
+        return replace(evidence, command, needsStop).stream()
                 .map(step -> step.condition() == null ? step.onlyIf(Condition.LOSS_ACCEPTED) : step)
                 .toList();
     }
 
-    private static List<NextStep> replace(Evidence evidence, String command) {
+    private static List<NextStep> replace(Evidence evidence, String command, boolean needsStop) {
         ClusterView cluster = evidence.cluster();
         MemberList list = cluster.members().orElse(null);
         if (list == null) {
@@ -172,7 +181,7 @@ final class NextSteps {
         long healthyVoters = otherMembers.stream()
                 .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
-        if (isRunning(evidence) && !isNeededForQuorum(evidence, list) && !isAgentStartingEtcd(evidence)) {
+        if (needsStop && isRunning(evidence) && !isNeededForQuorum(evidence, list) && !isAgentStartingEtcd(evidence)) {
             steps.add(new NextStep("Stop etcd", "{stop}"));
         }
         if (cluster.servingVoters().isEmpty()) {

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
@@ -80,6 +81,16 @@ public final class RecoverGates {
 
         private ClusterView cluster() {
             return observation.cluster();
+        }
+
+        /** Returns whether etcd is running on this host without serving, while the other voters form a quorum. */
+        private boolean isRunningOutsideQuorum() {
+            return observation.unit().filter(unit -> unit.mainPid() != 0).isPresent()
+                    && cluster().localMember().filter(cluster()::isServing).isEmpty()
+                    && cluster()
+                            .members()
+                            .filter(list -> cluster().servingVoters().size() >= list.quorum())
+                            .isPresent();
         }
 
         /** Evaluates a gate on the other members, and fails if they cannot be determined. */
@@ -147,6 +158,9 @@ public final class RecoverGates {
         /** Replacing the member may fix the problem, but the operator must decide. */
         record OperatorDecision(String id, String description, List<NextStep> nextSteps) implements FailureCause {}
 
+        /** The member is running but does not catch up. The operator must decide whether to replace it. */
+        record Stalled(String description) implements FailureCause {}
+
         /** The diagnosis found no known cause. */
         record Unknown(String description) implements FailureCause {}
     }
@@ -204,10 +218,16 @@ public final class RecoverGates {
                 + entry.id().hex() + " from a previous attempt. That entry would be reused or replaced.");
     }
 
-    /** Passes if the member does not respond and its unit is down or crash-looping. A live member is never replaced. */
+    /**
+     * Passes if the member does not respond and its unit is down or crash-looping, or if it is stalled. A serving member
+     * is never replaced.
+     */
     private static GateResult memberDead(OtherMembers others, RecoverContext context) {
         HealthObservation observation = context.observation();
         String label = others.local().map(Member::label).orElse("The local member");
+        if (context.cause() instanceof FailureCause.Stalled && context.isRunningOutsideQuorum()) {
+            return pass(label + " is running but does not serve. It would be stopped.");
+        }
         NextStep stop = new NextStep(
                         "To replace the member anyway, stop it first",
                         context.manualCommands().stop())
@@ -391,6 +411,10 @@ public final class RecoverGates {
             return fail(
                     "Diagnosis (" + decision.id() + "): " + decision.description(),
                     decision.nextSteps().toArray(NextStep[]::new));
+        }
+        if (cause instanceof FailureCause.Stalled stalled) {
+            return fail(
+                    "Diagnosis (" + DiagnosisId.MEMBER_STALLED.wireName() + "): " + stalled.description(), SHOW_STEPS);
         }
         if (cause instanceof FailureCause.NotRecoverable notRecoverable) {
             return fail(

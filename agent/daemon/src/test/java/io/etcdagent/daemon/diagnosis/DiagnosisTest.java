@@ -61,6 +61,7 @@ import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import io.etcdagent.protocol.NextStep;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
@@ -122,6 +123,31 @@ final class DiagnosisTest {
         assertEquals("m1", diagnosis.memberName());
         assertEquals("8000000000000001", diagnosis.memberId());
         assertEquals("host1", diagnosis.host());
+    }
+
+    @Test
+    void diagnose_runningMemberDoesNotCatchUp_isStalled() {
+        List<DiagnosisId> stalled = List.of(DiagnosisId.MEMBER_STALLED);
+        assertFindings(stalled, RecoveryAdvice.OPERATOR_DECISION, failingReads(Duration.ofMinutes(2)));
+        assertFindings(stalled, unresponsive(ActiveState.ACTIVATING, Duration.ofMinutes(2)));
+    }
+
+    @Test
+    void diagnose_memberJustStartedOrPartitionedOrRejectingAgent_isNotStalled() {
+        Duration uptime = Duration.ofMinutes(2);
+        assertFindings(List.of(), failingReads(Duration.ofSeconds(10)));
+        assertFindings(List.of(), failingReads(uptime).cluster(cluster -> cluster.reportsLeader(1, MemberId.NONE)));
+        assertFindings(List.of(), unresponsive(ActiveState.ACTIVE, uptime));
+    }
+
+    private static EvidenceFixture unresponsive(ActiveState state, Duration uptime) {
+        Optional<Instant> since = Optional.of(EvidenceFixture.NOW.minus(uptime));
+        return EvidenceFixture.down(3, new UnitState(state, "running", Optional.of("run"), since, 7, "success", 0, 0));
+    }
+
+    private static EvidenceFixture failingReads(Duration uptime) {
+        return unresponsive(ActiveState.ACTIVE, uptime)
+                .cluster(cluster -> cluster.reachable(1).readFails(1));
     }
 
     @Test

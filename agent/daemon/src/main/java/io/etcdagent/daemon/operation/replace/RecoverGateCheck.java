@@ -246,6 +246,9 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     private static FailureCause toFailureCause(FindingView finding) {
+        if (finding.id().equals(DiagnosisId.MEMBER_STALLED.wireName())) {
+            return new FailureCause.Stalled(finding.diagnosis());
+        }
         return switch (finding.recovery()) {
             case RECOMMENDED -> new FailureCause.Recoverable(finding.id(), finding.diagnosis());
             case OPERATOR_DECISION ->
