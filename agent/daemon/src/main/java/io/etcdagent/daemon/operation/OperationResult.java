@@ -54,6 +54,19 @@ public record OperationResult(
         return kind.displayName() + " " + state.wireName() + ". " + kind.noChangeMessage();
     }
 
+    /**
+     * Returns a copy for an undone operation that leaves etcd down. A refusal becomes a failure, because it promises that
+     * nothing was changed.
+     *
+     * @param explanation the sentence that follows the outcome in the summary
+     */
+    public OperationResult withEtcdDown(OperationKind kind, String explanation) {
+        OperationState newState = state == OperationState.REFUSED ? OperationState.FAILED : state;
+        String summary = kind.displayName() + " " + newState.wireName() + ". " + explanation;
+        return new OperationResult(
+                newState, new Notice(summary, notice.details(), notice.next()), gates, unfinished, space, skipped);
+    }
+
     public OperationResult withNotice(Notice newNotice) {
         return new OperationResult(state, newNotice, gates, unfinished, space, skipped);
     }

@@ -34,6 +34,7 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
@@ -145,18 +146,12 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
                 // If the undo is unfinished, stay in the rebuilt cluster so that crash recovery can remove the record.
                 previousCluster.ifPresent(otherClusters::switchTo);
             }
-            return stoppedOldMember ? withOldMemberStopped(result) : result;
+            return stoppedOldMember
+                    ? result.withEtcdDown(OperationKind.RECOVER, "etcd stays stopped, because its cluster was rebuilt.")
+                    : result;
         } finally {
             stop.releaseLock();
         }
-    }
-
-    /** Replaces the summary of an undone recovery, which would otherwise claim that nothing was changed. */
-    private static OperationResult withOldMemberStopped(OperationResult result) {
-        return result.withNotice(new Notice(
-                "Recovery " + result.state().wireName() + ". etcd stays stopped, because its cluster was rebuilt.",
-                result.notice().details(),
-                result.notice().next()));
     }
 
     /** Puts the warning before the other details. */

@@ -18,7 +18,6 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ResumableProcedure;
 import io.etcdagent.daemon.operation.UnsafeStartException;
 import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -106,23 +105,15 @@ abstract class ReplacementProcedure implements ResumableProcedure {
             try {
                 lifecycle.starter().start();
             } catch (UnsafeStartException e) {
-                return withEtcdDown(run.undo(reason), e);
+                OperationResult result = run.undo(reason).withEtcdDown(kind(), "etcd was stopped and stays down.");
+                return result.withNotice(result.notice()
+                        .withDetail("Cannot start etcd safely: " + e.getMessage())
+                        .withNext("After fixing the cause", "etcd-agentctl start"));
             } catch (UnitException e) {
                 // systemd may still stop the unit. Crash recovery undoes the rest once a start is accepted.
                 return reason.toResult(kind()).withPendingCleanup("Cannot start etcd again yet: " + e.getMessage());
             }
         }
         return run.undo(reason);
-    }
-
-    /** Reports a failure even if a gate has refused the operation, because a refusal promises that nothing changed. */
-    private OperationResult withEtcdDown(OperationResult result, UnsafeStartException cause) {
-        OperationState state = result.state() == OperationState.REFUSED ? OperationState.FAILED : result.state();
-        String summary = kind().displayName() + " " + state.wireName() + ". etcd was stopped and stays down.";
-        Notice notice = new Notice(
-                        summary, result.notice().details(), result.notice().next())
-                .withDetail("Cannot start etcd safely: " + cause.getMessage())
-                .withNext("After fixing the cause", "etcd-agentctl start");
-        return new OperationResult(state, notice, result.gates(), result.unfinished(), null, false);
     }
 }
