@@ -154,7 +154,13 @@ public final class MemberStart {
      * @return the gates that failed in the last observation, which is empty if the member is healthy
      */
     public List<GateView> startAndAwaitHealthy(Deadline deadline) throws InterruptedException {
-        return await(deadline, this::ensureRunning, observation -> false);
+        return startAndAwaitHealthy(deadline, observation -> false);
+    }
+
+    /** Like {@link #startAndAwaitHealthy(Deadline)}, but returns early if an observation shows that waiting is futile. */
+    public List<GateView> startAndAwaitHealthy(Deadline deadline, Predicate<HealthObservation> isFatal)
+            throws InterruptedException {
+        return await(deadline, this::ensureRunning, isFatal);
     }
 
     /** Like {@link #startAndAwaitHealthy}, but returns early if etcd keeps exiting or must not be started. */

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -24,6 +25,8 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.datadir.wal.WalRecord;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -39,6 +42,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -56,6 +60,7 @@ import org.slf4j.LoggerFactory;
  *   <li>Once the local WAL belongs to the new member, it is never moved, regardless of who added that member.
  *   <li>A failed attempt ends the operation unless the new member may be a voter. The learner and the disruption
  *       record are then removed, so that this host does not block the rest of the cluster.
+ *   <li>If the new member loses its data, the operation ends even then, because it would block the recovery.
  * </ul>
  */
 final class MemberReplacement {
@@ -65,6 +70,9 @@ final class MemberReplacement {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
     private static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
+
+    /** How often the data of a new member that does not respond is checked. A check may read the whole WAL. */
+    private static final Duration DATA_CHECK_INTERVAL = Duration.ofSeconds(15);
 
     /**
      * The staging etcd exits if it contacts a peer that has not applied its addition yet, so it gets several attempts.
@@ -159,6 +167,8 @@ final class MemberReplacement {
     private volatile boolean acknowledged;
 
     private boolean oldDataNeeded;
+    private boolean newDataLost;
+    private @Nullable Deadline nextDataCheck;
 
     MemberReplacement(
             OperationRun run,
@@ -241,7 +251,17 @@ final class MemberReplacement {
             return unfinishedResult(cause);
         }
         Optional<Member> newMember = findNewMember(cluster);
-        return canRemove(newMember) ? extension.undo(cause, cluster, newMember) : unfinishedResult(cause);
+        if (canRemove(newMember)) {
+            return extension.undo(cause, cluster, newMember);
+        }
+        if (!newDataLost) {
+            return unfinishedResult(cause);
+        }
+        return cleanUp(OperationResult.of(
+                OperationState.FAILED,
+                Notice.of(run.checkpoint().kind().displayName() + " failed after the new member was added.")
+                        .withDetail(cause)
+                        .withNext("To see how to replace it", "etcd-agentctl diagnose")));
     }
 
     /**
@@ -345,7 +365,7 @@ final class MemberReplacement {
      */
     private boolean hasJoined(DataDirectory data) throws RetryLaterException, IOException, InterruptedException {
         Member member = awaitContext().newMember(plan()).orElse(null);
-        if (member == null || !belongsTo(data, member)) {
+        if (member == null || !belongsTo(data, member.id())) {
             return false;
         }
         adopt(member);
@@ -353,9 +373,9 @@ final class MemberReplacement {
         return true;
     }
 
-    private static boolean belongsTo(DataDirectory data, Member member) throws IOException {
+    private static boolean belongsTo(DataDirectory data, MemberId id) throws IOException {
         Optional<WalRecord.Metadata> metadata = data.readMetadata();
-        return metadata.isPresent() && new MemberId(metadata.get().memberId()).equals(member.id());
+        return metadata.isPresent() && new MemberId(metadata.get().memberId()).equals(id);
     }
 
     private void adopt(Member member) {
@@ -457,12 +477,12 @@ final class MemberReplacement {
         Member member = findNewMember(context.cluster()).orElse(null);
         // The peer URL in the settings may have been corrected since the member was added.
         boolean hasCurrentUrl = context.newMember(plan()).isPresent();
-        if (member == null || (hasCurrentUrl && !member.isStarted() && !belongsTo(data.staging(), member))) {
+        if (member == null || (hasCurrentUrl && !member.isStarted() && !belongsTo(data.staging(), member.id()))) {
             return;
         }
         if (!member.learner()) {
             // Before etcd 3.4 the new member is a voter. The quorum may depend on it, so it continues with its data.
-            if (belongsTo(data.staging(), member)) {
+            if (belongsTo(data.staging(), member.id())) {
                 return;
             }
             throw new RetryLaterException(
@@ -552,6 +572,54 @@ final class MemberReplacement {
 
     // ---- start the new member ----
 
+    /** Returns whether the new member is down because the data that was installed for it is missing or unusable. */
+    private boolean hasLostData(HealthObservation observation) {
+        MemberId id = run.node().member();
+        if (observation.cluster().status(id).isPresent()) {
+            nextDataCheck = null;
+        } else if (nextDataCheck == null) {
+            nextDataCheck = run.time().after(DATA_CHECK_INTERVAL);
+        } else if (nextDataCheck.isExpired()) {
+            newDataLost = isDataUnusable(id, observation);
+            nextDataCheck = run.time().after(DATA_CHECK_INTERVAL);
+        }
+        return newDataLost;
+    }
+
+    private boolean isDataUnusable(MemberId id, HealthObservation observation) {
+        try {
+            if (!belongsTo(memberData.directory(), id)) {
+                return true;
+            }
+        } catch (IOException e) {
+            log.warn("Cannot read the WAL of the new member: {}", e.toString());
+            return false;
+        }
+        // Until the new member has responded, the diagnosis may be about the member that it replaces.
+        DiagnosisReport report = localEtcd.diagnose(observation);
+        return report.memberId().equals(id.hex())
+                && report.findings().stream().anyMatch(finding -> finding.recovery() == RecoveryAdvice.RECOMMENDED);
+    }
+
+    private void requireData(HealthObservation observation) throws RetryLaterException {
+        if (hasLostData(observation)) {
+            throw dataLostException();
+        }
+    }
+
+    private RetryLaterException dataLostException() {
+        return new RetryLaterException("The data of " + run.node().label() + " is missing or unusable.");
+    }
+
+    /** Keeps etcd running until the new member is healthy. Returns the gates that still fail at the deadline. */
+    private List<GateView> awaitHealthy(MemberStart memberStart) throws RetryLaterException, InterruptedException {
+        List<GateView> failedGates = memberStart.startAndAwaitHealthy(newDeadline(), this::hasLostData);
+        if (newDataLost) {
+            throw dataLostException();
+        }
+        return failedGates;
+    }
+
     /** Waits until the new member has fully caught up. etcd itself would allow the promotion at 90% of the log. */
     private void awaitCaughtUp(MemberStart memberStart) throws RetryLaterException, InterruptedException {
         run.advance(Phase.CATCH_UP, "waiting for the new member to catch up");
@@ -561,7 +629,9 @@ final class MemberReplacement {
         Deadline deadline = newDeadline();
         while (true) {
             run.sleep(POLL_INTERVAL);
-            ClusterView cluster = observer.observeCluster();
+            HealthObservation observation = observer.observe();
+            requireData(observation);
+            ClusterView cluster = observation.cluster();
             CatchUp.Progress progress = catchUp.update(cluster, memberData.sizeBytes());
             if (!progress.done()) {
                 settleDeadline = null;
@@ -625,7 +695,7 @@ final class MemberReplacement {
 
     private OperationResult verify() throws RetryLaterException, InterruptedException {
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
-        List<GateView> failedGates = lifecycle.newStart(run).startAndAwaitHealthy(newDeadline());
+        List<GateView> failedGates = awaitHealthy(lifecycle.newStart(run));
         if (!failedGates.isEmpty()) {
             return unfinishedResult(run.node().label() + " has joined the cluster but is not healthy.")
                     .withGates(failedGates);
@@ -659,7 +729,7 @@ final class MemberReplacement {
         MemberStart memberStart = lifecycle.newStart(run);
         if (result instanceof ComparisonResult.Inconclusive inconclusive) {
             // etcd may have crashed during the first full scan of its database file.
-            List<GateView> failedGates = memberStart.startAndAwaitHealthy(newDeadline());
+            List<GateView> failedGates = awaitHealthy(memberStart);
             if (!failedGates.isEmpty()) {
                 return unfinishedResult(run.node().label() + " is no longer healthy.")
                         .withGates(failedGates);
@@ -706,6 +776,7 @@ final class MemberReplacement {
             if (!(result instanceof ComparisonResult.Inconclusive inconclusive) || deadline.isExpired()) {
                 return result;
             }
+            requireData(observer.observe());
             run.reportProgress("retrying: " + inconclusive.reason());
             Deadline nextAttempt = run.time().after(Duration.ofNanos(run.time().nanos() - startNanos));
             do {
@@ -736,13 +807,17 @@ final class MemberReplacement {
                     new NextStep("When you no longer need the old data", MemberData.deleteCommand(oldDataPaths))
                             .optional());
         }
+        return cleanUp(result.withNotice(notice));
+    }
+
+    private OperationResult cleanUp(OperationResult result) {
         return run.finish(
                 "removing the rescue timer and the disruption record",
                 () -> {
                     localEtcd.unit().rescueTimer().disarm();
                     run.removeRecord();
                 },
-                result.withNotice(notice));
+                result);
     }
 
     // ---- retries ----
