@@ -42,6 +42,9 @@ public final class RecoverGates {
 
     public static final NextStep SHOW_STEPS = new NextStep("To see how to fix this", "etcd-agentctl diagnose");
 
+    private static final String RELOAD_SETTINGS_COMMAND =
+            "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
+
     /** The gates in display order. */
     public static final List<Gate<RecoverContext>> GATES = List.of(
             hard(GateId.UNIT_STATE, context -> StopGates.unitState(context.observation(), context.manualCommands())),
@@ -56,7 +59,7 @@ public final class RecoverGates {
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())),
-            hard(GateId.ETCD_BINARY, context -> etcdBinary(context.joinSupport(), manualSteps(context))),
+            hard(GateId.ETCD_BINARY, RecoverGates::etcdBinary),
             hard(GateId.DATA_DIRECTORY, context -> dataDirectory(context.data())),
             hard(GateId.DISK_SPACE, context -> diskSpace(context.data())),
             soft(GateId.DATA_UNUSABLE, context -> dataUnusable(context.cause())));
@@ -317,6 +320,18 @@ public final class RecoverGates {
                 : StopGates.agreedLeader(others, GateId.QUORUM_AFTER_STOP);
     }
 
+    /** The agent reads the settings of a running etcd, so it can load changed ones only after a stop. */
+    private static GateResult etcdBinary(RecoverContext context) {
+        if (context.joinSupport() instanceof JoinSupport.SettingsChanged && context.isRunningOutsideQuorum()) {
+            return fail(
+                    "etcd is still running with its previous name, peer URLs or data directories.",
+                    new NextStep(
+                            "To stop it and apply the change to the agent",
+                            context.manualCommands().stop() + "; " + RELOAD_SETTINGS_COMMAND));
+        }
+        return etcdBinary(context.joinSupport(), manualSteps(context));
+    }
+
     /** Passes if the agent can run etcd itself. Otherwise lists the steps that replace the member manually. */
     static GateResult etcdBinary(JoinSupport support, NextStep[] manualSteps) {
         if (support instanceof JoinSupport.Supported supported) {
@@ -333,9 +348,7 @@ public final class RecoverGates {
         }
         return fail(
                 "etcd's name, peer URLs or data directories have changed since the agent started.",
-                new NextStep(
-                        "To apply the change to the agent",
-                        "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent"));
+                new NextStep("To apply the change to the agent", RELOAD_SETTINGS_COMMAND));
     }
 
     private static NextStep[] manualSteps(RecoverContext context) {
