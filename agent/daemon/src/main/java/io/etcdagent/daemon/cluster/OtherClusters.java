@@ -395,13 +395,16 @@ public final class OtherClusters implements AutoCloseable {
 
     /**
      * Returns whether the other cluster was rebuilt from one of these members. A rebuild keeps its member's name and
-     * peer URLs. A repurposed host may serve an unrelated cluster, which this node must not join.
+     * URLs, although the peer URLs may have been updated since. A repurposed host may serve an unrelated cluster, which
+     * this node must not join.
      */
     private static boolean isRebuiltFrom(Collection<Member> originalMembers, MemberList otherCluster) {
         return otherCluster.members().stream()
                 .anyMatch(member -> originalMembers.stream()
                         .anyMatch(originalMember -> originalMember.name().equals(member.name())
-                                && originalMember.peerUrls().equals(member.peerUrls())));
+                                && (originalMember.peerUrls().equals(member.peerUrls())
+                                        || originalMember.clientUrls().stream()
+                                                .anyMatch(member.clientUrls()::contains))));
     }
 
     /** Observes another cluster as if this agent belonged to it, without switching to it. */
