@@ -1,19 +1,31 @@
 package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.http.ApiException;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.SimulatedOperator.DeadEndException;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Verdict;
 import java.net.URI;
+import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /**
  * Situations in which a {@link BadDay} once found that the advice was a dead end. They are scripted, because the
@@ -23,6 +35,9 @@ import org.junit.jupiter.api.Test;
 class AdviceSimulationTest {
 
     private static final String JOIN_OTHER_CLUSTER = "recover --yes --override data-unusable --reason test";
+
+    private static final String REBUILD = "rebuild --override members-lost --reason test";
+    private static final int LOST_WRITES = 200;
 
     private static final class Cluster {
         private final RepairFixture fixture;
@@ -60,6 +75,10 @@ class AdviceSimulationTest {
         private void split() throws DeadEndException {
             lose(host2, host3);
             repair();
+            restoreOldCluster();
+        }
+
+        private void restoreOldCluster() {
             Stream.of(host2, host3).forEach(host -> {
                 inventory.setLost(host, false);
                 host.powerOn();
@@ -73,6 +92,56 @@ class AdviceSimulationTest {
         private void discardRebuiltCluster() {
             host1.unit().stopByHand();
             fixture.settle();
+        }
+
+        private void write(SimulatedHost host, long count) {
+            for (long i = 0; i < count; i++) {
+                assertTrue(fixture.clients.write(host.name()).isPresent());
+            }
+        }
+
+        private long lastIndex(SimulatedHost host) {
+            return host.data().orElseThrow().lastIndex();
+        }
+
+        /** Rolls back host1 and host2 before any agent has seen the latest writes, which only host3 keeps. */
+        private void rollBackMajority() {
+            fixture.clients.stop();
+            SimulatedHost.DiskImage image1 = host1.saveDiskImage();
+            SimulatedHost.DiskImage image2 = host2.saveDiskImage();
+            write(host3, LOST_WRITES);
+            fixture.etcd.isolate(host3.name());
+            host1.restoreDiskImage(image1);
+            host2.restoreDiskImage(image2);
+            fixture.await(
+                    "the majority is back",
+                    () -> Stream.of(host1, host2)
+                            .allMatch(host -> host.isAgentResponsive()
+                                    && fixture.node(host).hasQuorum()));
+            fixture.etcd.healPartitions();
+            fixture.settle();
+        }
+
+        private void wipe(SimulatedHost host) {
+            host.unit().stopByHand();
+            fixture.scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
+            host.wipeData();
+        }
+
+        private void changePeerUrl(SimulatedHost host) {
+            host.changeSettings(settings -> settings.withPeerUrl(URI.create("http://" + host.name() + ":2381")));
+        }
+
+        private void assertFailsSoon(SimulatedHost host) throws ApiException, RequestRefusedException {
+            fixture.scheduler.waitUntil(host::isIdle, Duration.ofMinutes(1), "await the end of the operation");
+            assertEquals(OperationState.FAILED, fixture.lastOperation(host).state());
+        }
+
+        private void assertNoHostIsHealthy() {
+            for (SimulatedHost host : fixture.hosts) {
+                assertNotEquals(
+                        Verdict.HEALTHY, shell.health(host).orElseThrow().verdict(), host.name());
+            }
         }
 
         private void repair() throws DeadEndException {
@@ -199,6 +268,168 @@ class AdviceSimulationTest {
                 }
             }
             cluster.run(cluster.host1, JOIN_OTHER_CLUSTER, Outcome.SUCCEEDED);
+        });
+    }
+
+    @Test
+    void survivorOfRollbackIsAheadOfLeader() {
+        assertRepaired(3, cluster -> {
+            cluster.rollBackMajority();
+            cluster.assertNoHostIsHealthy();
+        });
+    }
+
+    @Test
+    void survivorOfRollbackIsLevelWithLeader() {
+        assertRepaired(3, cluster -> {
+            cluster.rollBackMajority();
+            cluster.write(cluster.host1, cluster.lastIndex(cluster.host3) - cluster.lastIndex(cluster.host1));
+            cluster.fixture.scheduler.sleep(Raft.HEARTBEAT_INTERVAL, "await a heartbeat");
+            cluster.assertNoHostIsHealthy();
+        });
+    }
+
+    @Test
+    void survivorOfRollbackIsBehindLeader() {
+        assertRepaired(3, cluster -> {
+            cluster.rollBackMajority();
+            cluster.write(cluster.host1, 2 * LOST_WRITES);
+            cluster.run(cluster.host3, "recover --yes", Outcome.REFUSED);
+        });
+    }
+
+    @Test
+    void agentKeepsStartingSurvivorOfRollback() {
+        assertRepaired(3, cluster -> {
+            cluster.rollBackMajority();
+            cluster.host3.unit().stopByHand();
+            cluster.write(cluster.host1, 2 * LOST_WRITES);
+            cluster.fixture.settle();
+            cluster.run(cluster.host3, "start", Outcome.UNKNOWN);
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"CATCH_UP, false", "CATCH_UP, true", "VERIFY, false", "VERIFY, true", "COMPARE, false"})
+    void dataIsWipedDuringJoin(Phase phase, boolean isStartedAgain) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost spare = cluster.inventory.provision().orElseThrow();
+            cluster.fixture.settle();
+            cluster.fixture.submit(
+                    spare,
+                    OperationRequest.of(OperationKind.JOIN)
+                            .withEndpoint(cluster.host1.agentEndpoint().toString()));
+            assertTrue(cluster.fixture.awaitPhase(spare, phase));
+            spare.unit().kill(Duration.ofHours(1));
+            spare.wipeData();
+            if (isStartedAgain) {
+                spare.unit().startByHand();
+            }
+            cluster.assertFailsSoon(spare);
+        });
+    }
+
+    /** etcd takes the ID of the new member, so only the diagnosis shows that the WAL is not the installed one. */
+    @Test
+    void recoveredMemberRestartsWithoutData() {
+        assertRepaired(3, cluster -> {
+            cluster.wipe(cluster.host1);
+            cluster.host1.changeSettings(settings -> settings.withExisting(true));
+            cluster.fixture.submit(cluster.host1, OperationRequest.of(OperationKind.RECOVER));
+            assertTrue(cluster.fixture.awaitPhase(cluster.host1, Phase.VERIFY));
+            cluster.host1.unit().kill(Duration.ofHours(1));
+            cluster.host1.wipeData();
+            cluster.host1.unit().startByHand();
+            cluster.assertFailsSoon(cluster.host1);
+        });
+    }
+
+    @Test
+    void peerUrlOfOldMemberIsChangedBeforeRebuild() {
+        assertRepaired(5, cluster -> {
+            cluster.lose(cluster.fixture.hosts.subList(2, 5).toArray(SimulatedHost[]::new));
+            cluster.changePeerUrl(cluster.host2);
+            cluster.fixture.settle();
+            cluster.run(cluster.host1, REBUILD, Outcome.SUCCEEDED);
+            cluster.fixture.settle();
+        });
+    }
+
+    @Test
+    void peerUrlOfRebuiltMemberIsChanged() {
+        assertRepaired(3, cluster -> {
+            cluster.lose(cluster.host2, cluster.host3);
+            cluster.changePeerUrl(cluster.host1);
+            cluster.repair();
+            cluster.inventory.setLost(cluster.host2, false);
+            cluster.host2.powerOn();
+            cluster.fixture.settle();
+            cluster.fixture.settle();
+            cluster.run(cluster.host2, "recover --yes", Outcome.SUCCEEDED);
+        });
+    }
+
+    @Test
+    void gateFailsAfterOldMemberWasStopped() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host2;
+            cluster.lose(host, cluster.host3);
+            cluster.repair();
+            cluster.inventory.setLost(host, false);
+            host.powerOn();
+            cluster.fixture.settle();
+            cluster.fixture.submit(host, OperationRequest.of(OperationKind.RECOVER));
+            assertTrue(cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop"));
+            host.fillDisk(Area.DATA);
+            cluster.assertFailsSoon(host);
+            host.freeDisk();
+        });
+    }
+
+    @Test
+    void staleMemberIsStartedWithForceNewCluster() {
+        assertRepaired(3, cluster -> {
+            cluster.host1.unit().stopByHand();
+            cluster.fixture.settle();
+            cluster.write(cluster.host2, 5);
+            cluster.host1.setForceNewCluster();
+            cluster.host1.unit().startByHand();
+            cluster.fixture.settle();
+            cluster.host1.repairSettings();
+            // The commit index of the fork no longer shows that it lacks writes.
+            cluster.write(cluster.host1, LOST_WRITES);
+            cluster.fixture.settle();
+            cluster.run(cluster.host2, "recover --yes", Outcome.REFUSED);
+        });
+    }
+
+    @Test
+    void clusterIsRolledBackToNoSpaceAlarm() {
+        assertRepaired(3, cluster -> {
+            assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
+            cluster.fixture.settle();
+            Map<SimulatedHost, SimulatedHost.DiskImage> images = new LinkedHashMap<>();
+            cluster.fixture.hosts.forEach(host -> images.put(host, host.saveDiskImage()));
+            cluster.repair();
+            cluster.write(cluster.host1, LOST_WRITES);
+            cluster.fixture.settle();
+            cluster.fixture.settle();
+            images.forEach(SimulatedHost::restoreDataImage);
+            cluster.fixture.await(
+                    "the hosts are up", () -> images.keySet().stream().allMatch(SimulatedHost::isAgentResponsive));
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"STOP", "RESTART"})
+    void ownerOfRecordIsWipedDuringNoSpaceAlarm(OperationKind kind) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            cluster.fixture.submit(host, OperationRequest.of(kind));
+            assertTrue(cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop"));
+            host.wipeData();
+            cluster.fixture.settle();
+            assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
         });
     }
 }

@@ -7,17 +7,12 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Runs random {@link BadDay} schedules, and prints how often each command and each fault occurred. */
 class BadDaySimulationTest {
 
     private static final int MAX_ATTEMPTS = 30;
-
-    static void badDayScenario(Scheduler scheduler) {
-        BadDay.run(scheduler, new Statistics());
-    }
 
     @Tag("long")
     @Test
@@ -46,18 +41,5 @@ class BadDaySimulationTest {
             Scheduler.runQuietly(() ->
                     Scheduler.run(currentSeed, scheduler -> BadDay.runStartingWith(operation, scheduler, statistics)));
         }
-    }
-
-    /** Replays schedules that once violated a guarantee. A change to the model can change what a seed covers. */
-    @Tag("long")
-    @ParameterizedTest(name = "{1}")
-    @CsvSource({
-        "2000137, S4: recover discards the writes that force-new-cluster dropped",
-        "2000235, S8: lost writes and NOSPACE block each other's repair",
-        "2000284, S8: the record of a stopped and removed member blocks alarms clear",
-        "2000322, S8: the record of a restarted and removed member blocks alarms clear"
-    })
-    void regressionSeed_preservesGuarantees(long seed, String defect) {
-        Scheduler.runQuietly(() -> Scheduler.run(seed, BadDaySimulationTest::badDayScenario));
     }
 }
