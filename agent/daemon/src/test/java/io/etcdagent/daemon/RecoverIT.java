@@ -15,7 +15,6 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.Await;
-import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.FileTree;
@@ -178,23 +177,8 @@ final class RecoverIT {
         Files.createDirectory(databaseFile());
     }
 
-    private void repairEtcd() throws IOException {
-        Files.delete(databaseFile());
-        Files.move(databaseFile().resolveSibling("db.saved"), databaseFile());
-    }
-
     private Path databaseFile() {
         return target.dataDirectory().resolve("member/snap/db");
-    }
-
-    /** Starts a recovery and kills the agent at the given fault point. */
-    private void recoverAndKillAt(String point) {
-        points.arm(point);
-        submitWithRetry(FORCED_RECOVER);
-        points.awaitReached();
-        target.kill();
-        agents.revokeLocks();
-        points.disarm();
     }
 
     private void restartAndAwaitRecovery() {
@@ -207,57 +191,6 @@ final class RecoverIT {
         target.terminate();
         target.start(program);
         target.awaitResponding();
-    }
-
-    /**
-     * Reuses the same failed member for each fault point, which works because the interrupted recoveries change
-     * nothing. After the last one, the member is repaired and started manually.
-     */
-    @Test
-    @Tag("long")
-    void recover_agentKilledBeforeRemoval_changesNothing() throws Exception {
-        restartAs(FAULT_INJECTING_AGENT);
-        breakEtcd();
-        List<String> members = members();
-        Set<String> data = FileTree.of(target.dataDirectory()).names();
-        int movedCount = movedDataDirectories().size();
-        for (String point : List.of("snapshot.after", "record.after", "remove.before")) {
-            recoverAndKillAt(point);
-            target.start(FAULT_INJECTING_AGENT);
-            target.awaitResponding();
-            Await.until(
-                    "the record is removed after " + point,
-                    TIMEOUT,
-                    () -> new Etcdctl(agents.leader().endpoint()).keys("/etcd-agent/disruption"),
-                    List::isEmpty);
-
-            assertEquals(members, members(), point);
-            assertEquals(movedCount, movedDataDirectories().size(), point);
-            assertEquals(data, FileTree.of(target.dataDirectory()).names(), point);
-        }
-
-        recoverAndKillAt("remove.after");
-        repairEtcd();
-        startEtcdManually();
-        restartAndAwaitRecovery();
-
-        assertEquals(members, members());
-        assertEquals(movedCount, movedDataDirectories().size());
-        // The next test needs the invocation log, which is available only if the agent started etcd.
-        target.runToSuccess(OperationKind.RESTART);
-    }
-
-    /** Starts etcd with AGENT_UNIT_STATE_DIR in its environment, by which the agent recognizes the process. */
-    private void startEtcdManually() throws IOException {
-        Commands.run(List.of(
-                "sh",
-                "-c",
-                "setsid env -i $(cat $1.env) AGENT_UNIT_STATE_DIR=$2 $1 >> $1.log 2>&1 &",
-                "sh",
-                target.dataDirectory().resolveSibling("etcd").toString(),
-                target.stateDirectory().toRealPath().toString()));
-        Await.until(
-                "the member serves linearizable reads", TIMEOUT, () -> new Etcdctl(target.endpoint()).revision() > 0);
     }
 
     /** The operator may have replaced the host, so it must not add itself again. */

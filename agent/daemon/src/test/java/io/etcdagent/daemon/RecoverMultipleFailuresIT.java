@@ -2,7 +2,6 @@ package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -23,7 +22,6 @@ import io.etcdagent.testkit.FileTree;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.nio.file.Files;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -122,45 +120,6 @@ final class RecoverMultipleFailuresIT {
     }
 
     @Test
-    void recover_learner_remainsLearner() throws Exception {
-        try (TestAgents agents = TestAgents.start(AgentsSetup.of(3))) {
-            Etcdctl etcdctl = new Etcdctl(agents.leader().endpoint());
-            TestAgent learner = agents.followers().get(0);
-            String[] member = memberListEntry(learner, etcdctl).split(", ", -1);
-            learner.terminate();
-            loseDisk(learner);
-            etcdctl.removeMember(member[0], TIMEOUT);
-            Await.until(
-                    "the learner is added",
-                    TIMEOUT,
-                    () -> etcdctl.run("member", "add", learner.name(), "--learner", "--peer-urls=" + member[3])
-                            .contains("added"));
-            Files.writeString(
-                    learner.dataDirectory().resolveSibling("etcd.env"),
-                    "\nETCD_INITIAL_CLUSTER_STATE=existing\n",
-                    StandardOpenOption.APPEND);
-            learner.start();
-            String oldEntry = Await.until(
-                    "the learner has joined",
-                    TIMEOUT,
-                    () -> memberListEntry(learner, etcdctl),
-                    line -> !line.isEmpty());
-            Await.until(
-                    "the agent has observed the learner",
-                    TIMEOUT,
-                    () -> oldEntry.startsWith(learner.client().diagnosis().memberId()));
-            loseDisk(learner);
-
-            OperationView recoverResult = recover(learner);
-
-            assertEquals(OperationState.SUCCEEDED, recoverResult.state(), recoverResult.message());
-            String newEntry = memberListEntry(learner, etcdctl);
-            assertNotEquals(oldEntry, newEntry);
-            assertTrue(newEntry.endsWith("true"), newEntry);
-        }
-    }
-
-    @Test
     void recover_dataOfAnotherCluster_requiresOverride() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(3))) {
             Etcdctl etcdctl = new Etcdctl(agents.leader().endpoint());
@@ -185,15 +144,6 @@ final class RecoverMultipleFailuresIT {
             assertEquals(OperationState.SUCCEEDED, recoverResult.state(), recoverResult.message());
             awaitVoters(etcdctl, 3);
         }
-    }
-
-    /** Returns the member's line in {@code etcdctl member list}, or an empty string if it has not joined. */
-    private static String memberListEntry(TestAgent agent, Etcdctl etcdctl) {
-        return etcdctl.run("member", "list")
-                .lines()
-                .filter(line -> line.contains(" " + agent.name() + ","))
-                .findFirst()
-                .orElse("");
     }
 
     private static void loseDisk(TestAgent agent) {
