@@ -138,7 +138,7 @@ groups:
       - alert: EtcdCheckWarning
         expr: >-
           sum without (state)
-          (etcd_agent_check_state{state=~"warning|critical",check=~"disk-free|open-files|preflight|restart-pending|leader-changes"})
+          (etcd_agent_check_state{state=~"warning|critical",check=~"disk-free|compaction|open-files|preflight|restart-pending|leader-changes"})
           == 1
         for: 10m
         labels: { severity: warning }

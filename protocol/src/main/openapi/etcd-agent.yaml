@@ -1061,7 +1061,7 @@ components:
         id:
           type: string
           description: A stable identifier. New checks may be added.
-          examples: [disk-free, quota-usage, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, backup-age, guard, other-cluster]
+          examples: [disk-free, quota-usage, compaction, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, preflight, restart-pending, backup-age, guard, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         message: { type: string, description: A human-readable result. }
         value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }

@@ -24,6 +24,11 @@ public enum Check {
             "80%",
             "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until it is cleared."
                     + " The upstream etcd alert fires at 95%."),
+    COMPACTION(
+            Unit.SECONDS,
+            "25h",
+            "By default, etcd keeps every revision of every key until the database reaches its quota. The threshold"
+                    + " allows for a daily compaction job."),
     FRAGMENTATION(
             Unit.PERCENT,
             "50%",

@@ -18,6 +18,7 @@ import java.util.regex.Pattern;
  * @param timestampNanos the time of the scrape, on a monotonic clock
  * @param leaderChanges the number of leader changes seen, including the first election
  * @param quota the database size limit, or a negative value if unlimited
+ * @param compactRevision the revision of the latest compaction, which is not positive if there has been none
  */
 public record EtcdMetrics(
         long timestampNanos,
@@ -25,6 +26,7 @@ public record EtcdMetrics(
         Histogram backendCommit,
         double leaderChanges,
         OptionalDouble quota,
+        OptionalDouble compactRevision,
         OptionalDouble slowApplies,
         OptionalDouble proposalsPending,
         OptionalDouble proposalsFailed) {
@@ -33,9 +35,10 @@ public record EtcdMetrics(
 
     private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
 
-    /** Matches one line of an {@code etcd_disk_*} or {@code etcd_server_*} metric in the Prometheus text format. */
+    /** Matches one line of a disk, server or storage metric in the Prometheus text format. */
     private static final Pattern SAMPLE = Pattern.compile(
-            "^(etcd_(?:disk|server)_\\w+(?:\\{le=\"" + NUMBER + "\"\\})?) (" + NUMBER + ")\n", Pattern.MULTILINE);
+            "^(etcd_(?:disk|server|debugging_mvcc)_\\w+(?:\\{le=\"" + NUMBER + "\"\\})?) (" + NUMBER + ")\n",
+            Pattern.MULTILINE);
 
     /**
      * A latency histogram.
@@ -125,6 +128,7 @@ public record EtcdMetrics(
                 histogram(samples, "etcd_disk_backend_commit_duration_seconds"),
                 required(samples, "etcd_server_leader_changes_seen_total"),
                 optional(samples, "etcd_server_quota_backend_bytes"),
+                optional(samples, "etcd_debugging_mvcc_compact_revision"),
                 optional(samples, "etcd_server_slow_apply_total"),
                 optional(samples, "etcd_server_proposals_pending"),
                 optional(samples, "etcd_server_proposals_failed_total"));

@@ -4,6 +4,7 @@ import static java.util.Comparator.comparing;
 import static java.util.Comparator.comparingDouble;
 import static java.util.Comparator.comparingLong;
 
+import io.etcdagent.daemon.checks.DatabaseHistory.UncompactedPeriod;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.cluster.ClusterView;
@@ -57,6 +58,18 @@ public record HealthChecks(
     /** Fragmentation of smaller databases is harmless (upstream alert etcdDatabaseHighFragmentationRatio). */
     private static final long MIN_FRAGMENTATION_DB_SIZE = 100L << 20;
 
+    /** The quota check warns at any usage if the quota will be reached sooner than this. */
+    private static final Duration MIN_TIME_UNTIL_QUOTA = Duration.ofDays(1);
+
+    /** More distant estimates are not meaningful. */
+    private static final Duration MAX_TIME_UNTIL_QUOTA = Duration.ofDays(3 * 365);
+
+    /** A database that grows by less than this is considered idle, and needs no compaction. */
+    private static final long MIN_GROWTH_BYTES = 1L << 20;
+
+    /** A database that has never been compacted has no daily compaction job, so the warning does not wait a day. */
+    private static final Duration FIRST_COMPACTION_TIMEOUT = Duration.ofHours(3);
+
     /** The same window as etcd's upstream alerting rules. */
     private static final Duration LATENCY_WINDOW = Duration.ofMinutes(5);
 
@@ -99,6 +112,7 @@ public record HealthChecks(
             return switch (check) {
                 case DISK_FREE -> diskFree();
                 case QUOTA_USAGE -> quotaUsage();
+                case COMPACTION -> compaction();
                 case FRAGMENTATION -> fragmentation();
                 case FSYNC_LATENCY -> latency(check, "WAL fsync", EtcdMetrics::walFsync);
                 case COMMIT_LATENCY -> latency(check, "Backend commit", EtcdMetrics::backendCommit);
@@ -114,10 +128,11 @@ public record HealthChecks(
 
     /** Builds a result that is a warning if the threshold is violated, or critical regardless of the threshold. */
     private CheckView evaluate(Check check, double value, boolean critical, String message, String remedy) {
-        CheckState state = critical
-                ? CheckState.CRITICAL
-                : check.isViolated(value, threshold(check)) ? CheckState.WARNING : CheckState.OK;
-        return view(check, state, message, value, remedy);
+        return view(check, state(check.isViolated(value, threshold(check)), critical), message, value, remedy);
+    }
+
+    private static CheckState state(boolean warning, boolean critical) {
+        return critical ? CheckState.CRITICAL : warning ? CheckState.WARNING : CheckState.OK;
     }
 
     /** Returns a passing result without a value. */
@@ -190,16 +205,64 @@ public record HealthChecks(
                 .map(disk -> "etcd-agentctl db prefixes --file "
                         + ShellWords.quote(MemberFiles.databaseFile(disk.directory())))
                 .orElse("etcd-agentctl prefixes");
-        return evaluate(
+        Optional<Duration> timeLeft = timeUntilQuota(node);
+        boolean warning = Check.QUOTA_USAGE.isViolated(usedPercent, threshold(Check.QUOTA_USAGE))
+                || timeLeft.filter(time -> time.compareTo(MIN_TIME_UNTIL_QUOTA) < 0)
+                        .isPresent();
+        return view(
                 Check.QUOTA_USAGE,
-                usedPercent,
-                usedPercent >= CRITICAL_PERCENT,
+                state(warning, usedPercent >= CRITICAL_PERCENT),
                 "Database size is " + FileSize.format(size) + " of a " + FileSize.format(quota.getAsLong()) + " quota ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
-                        + ").",
+                        + ")." + describeEstimate(timeLeft),
+                usedPercent,
                 "Find the largest keys: " + prefixesCommand
                         + ". Compact old revisions (etcdctl compact REVISION), then reclaim the space with"
                         + " 'etcd-agentctl defragment --cluster'. Alternatively, increase --quota-backend-bytes on all members");
+    }
+
+    private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
+        long quota = node.quota().orElse(0);
+        return node.history().timeUntil(quota).filter(time -> quota > 0 && time.compareTo(MAX_TIME_UNTIL_QUOTA) < 0);
+    }
+
+    private static String describeEstimate(Optional<Duration> timeUntilQuota) {
+        return timeUntilQuota
+                .map(time -> " At the current growth rate, the quota will be reached in "
+                        + formatDuration(seconds(time)) + ".")
+                .orElse("");
+    }
+
+    /** Checks that something compacts a growing database: etcd itself, or a client such as Kubernetes' API server. */
+    private CheckView compaction() throws NoResultException {
+        NodeMeasurements node = requireMeasurement();
+        if (node.autoCompaction()) {
+            // The first compaction follows a whole retention period after each leader change, which can be days.
+            return ok(Check.COMPACTION, "Automatic compaction is enabled.");
+        }
+        UncompactedPeriod period = node.history()
+                .uncompactedPeriod()
+                .orElseThrow(() -> new NoResultException(
+                        node.etcdMetricsFailure().orElse("etcd has not reported its compacted revision")));
+        boolean neverCompacted = period.compactRevision() == 0;
+        double seconds = seconds(period.duration());
+        boolean overdue = Check.COMPACTION.isViolated(seconds, threshold(Check.COMPACTION))
+                || (neverCompacted && period.duration().compareTo(FIRST_COMPACTION_TIMEOUT) > 0);
+        boolean warning = overdue && period.growthBytes() >= MIN_GROWTH_BYTES;
+        String compacted = neverCompacted
+                ? "The database has never been compacted"
+                : "The database was last compacted at revision " + period.compactRevision();
+        return view(
+                Check.COMPACTION,
+                state(warning, false),
+                warning
+                        ? compacted + ", and has grown by " + FileSize.format(period.growthBytes()) + " in the last "
+                                + formatDuration(seconds) + " without a compaction."
+                                + describeEstimate(timeUntilQuota(node))
+                        : compacted + ".",
+                seconds,
+                "Unless clients need older revisions, set --auto-compaction-retention=1h"
+                        + " (ETCD_AUTO_COMPACTION_RETENTION=1h) on all members, then run: etcd-agentctl rolling-restart");
     }
 
     private CheckView fragmentation() {

@@ -15,6 +15,7 @@ import java.util.OptionalLong;
  * @param etcdMetrics the scrapes of the last hour, oldest first, or empty if the latest scrape failed
  * @param etcdMetricsFailure the error from the latest scrape
  * @param quota the database size limit in bytes. Negative if unlimited, empty if unknown
+ * @param autoCompaction whether etcd is configured to compact its history
  * @param disks the file systems of etcd's data and WAL, or empty if their paths are unknown
  * @param certificates the certificate and CA files of etcd and the agent
  * @param process the local etcd process, or empty if it is not running or cannot be inspected
@@ -24,6 +25,8 @@ public record NodeMeasurements(
         List<EtcdMetrics> etcdMetrics,
         Optional<String> etcdMetricsFailure,
         OptionalLong quota,
+        boolean autoCompaction,
+        DatabaseHistory history,
         List<DiskSpace> disks,
         List<CertificateFile> certificates,
         Optional<ProcessStats> process,

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.EtcdHttp;
+import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -50,6 +51,9 @@ public final class NodeMonitor implements AutoCloseable {
     /** The scrapes of the current etcd process, oldest first. Confined to the loop thread. */
     private final List<EtcdMetrics> metrics = new ArrayList<>();
 
+    /** Confined to the loop thread. */
+    private DatabaseHistory history = DatabaseHistory.EMPTY;
+
     private final long startNanos;
     private volatile @Nullable NodeMeasurements latest;
 
@@ -58,10 +62,16 @@ public final class NodeMonitor implements AutoCloseable {
      *
      * @param metricsUrls the URLs that may serve etcd's metrics
      * @param quota the configured quota, used if the metrics do not report one
+     * @param autoCompaction whether etcd is configured to compact its history
      * @param directories etcd's data directory, and its WAL directory if separate
      * @param certificates the certificate and CA files of etcd and the agent
      */
-    public record Sources(List<URI> metricsUrls, OptionalLong quota, List<Path> directories, List<Path> certificates) {
+    public record Sources(
+            List<URI> metricsUrls,
+            OptionalLong quota,
+            boolean autoCompaction,
+            List<Path> directories,
+            List<Path> certificates) {
 
         /**
          * Derives the sources from the configuration of the member and the agent.
@@ -84,6 +94,7 @@ public final class NodeMonitor implements AutoCloseable {
                             .sorted(Comparator.comparing(url -> !"http".equals(url.getScheme())))
                             .toList(),
                     member.map(LocalMember::quotaBytes).orElse(OptionalLong.empty()),
+                    member.map(LocalMember::hasAutoCompaction).orElse(false),
                     member.stream()
                             .flatMap(localMember -> Stream.concat(
                                     Stream.of(localMember
@@ -184,6 +195,7 @@ public final class NodeMonitor implements AutoCloseable {
                     || sample.timestampNanos() - previous.timestampNanos() > METRICS_RETENTION.toNanos());
             metrics.add(sample);
             quota = sample.quota();
+            recordDatabaseSize(sample);
         } catch (IOException e) {
             failure = Optional.of("cannot read etcd's metrics: " + e.getMessage());
         }
@@ -191,10 +203,24 @@ public final class NodeMonitor implements AutoCloseable {
                 failure.isPresent() ? List.of() : List.copyOf(metrics),
                 failure,
                 quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : sources.quota(),
+                sources.autoCompaction(),
+                history,
                 sources.directories().stream().map(DiskSpace::of).toList(),
                 sources.certificates().stream().map(CertificateFile::read).toList(),
                 ProcessStats.read(etcdPid.getAsLong()),
                 time.nanos());
+    }
+
+    private void recordDatabaseSize(EtcdMetrics sample) {
+        ClusterView view = cluster.get();
+        MemberStatus status = view.localId().flatMap(view::status).orElse(null);
+        if (status != null && sample.compactRevision().isPresent()) {
+            history = history.with(new DatabaseHistory.Sample(
+                    sample.timestampNanos(),
+                    // etcd 3.3 does not report the size in use.
+                    status.dbSizeInUse() > 0 ? status.dbSizeInUse() : status.dbSize(),
+                    Math.max(0, (long) sample.compactRevision().getAsDouble())));
+        }
     }
 
     @Override

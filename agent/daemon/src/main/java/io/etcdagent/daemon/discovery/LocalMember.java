@@ -257,4 +257,11 @@ public record LocalMember(
                 .filter(file -> certificateFile.isPresent() && keyFile.isPresent())
                 .map(file -> new TlsFiles(file.value(), certificateFile, keyFile));
     }
+
+    /** Returns whether etcd compacts its history by itself. A retention of zero, the default, disables that. */
+    public boolean hasAutoCompaction() {
+        return settings.get("auto-compaction-retention")
+                .filter(retention -> retention.value().chars().anyMatch(digit -> digit >= '1' && digit <= '9'))
+                .isPresent();
+    }
 }

@@ -23,6 +23,7 @@ class EtcdMetricsTest {
     private static final Histogram LATENCIES = histogram(90, 98, 99, 100);
 
     private static final String PAGE = """
+            etcd_debugging_mvcc_compact_revision 1234
             # HELP etcd_disk_wal_fsync_duration_seconds The latency distributions of fsync called by WAL.
             # TYPE etcd_disk_wal_fsync_duration_seconds histogram
             etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 3
@@ -51,6 +52,7 @@ class EtcdMetricsTest {
                         new Histogram(List.of(new Bucket(0.001, 1_500_000)), 1_500_000, 0.00005),
                         1,
                         OptionalDouble.of(2_147_483_648.0),
+                        OptionalDouble.of(1234),
                         OptionalDouble.of(7),
                         OptionalDouble.empty(),
                         OptionalDouble.empty()),

@@ -64,6 +64,12 @@ class HealthChecksTest {
                         CRITICAL,
                         "127.0 MiB of 200.0 MiB"),
                 checkCase(Check.DISK_FREE, node().unreadableDisk(), UNKNOWN, "stale handle"),
+                checkCase(Check.COMPACTION, node().withAutoCompaction(), OK, "Automatic"),
+                checkCase(
+                        Check.COMPACTION,
+                        node().history(4, minute -> minute * MIB, minute -> 0),
+                        WARNING,
+                        "has grown by 240.0 MiB in the last 4 h"),
                 checkCase(Check.OPEN_FILES, node(), OK, "100 of 874 usable"),
                 checkCase(Check.OPEN_FILES, node().openFiles(720), WARNING, "720 of 874"),
                 checkCase(Check.OPEN_FILES, node().openFiles(870), CRITICAL, "LimitNOFILE=65536"),

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.checks;
 
+import io.etcdagent.daemon.checks.DatabaseHistory.Sample;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
@@ -16,6 +17,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalDouble;
 import java.util.OptionalLong;
+import java.util.function.LongUnaryOperator;
 
 /** Builds the measurements of a node in a healthy three-member cluster. */
 final class NodeFixture {
@@ -38,6 +40,8 @@ final class NodeFixture {
     private Duration age = Duration.ofSeconds(10);
     private boolean measured = true;
     private boolean singleScrape;
+    private boolean autoCompaction;
+    private DatabaseHistory history = DatabaseHistory.EMPTY.with(new Sample(0, 15 * MIB, 0));
 
     NodeFixture() {
         for (int memberNumber = 1; memberNumber <= 3; memberNumber++) {
@@ -117,6 +121,23 @@ final class NodeFixture {
         return this;
     }
 
+    /** Measures the database once a minute. The functions map the minute to the size in use and the compacted revision. */
+    NodeFixture history(int hours, LongUnaryOperator usedBytes, LongUnaryOperator compactRevision) {
+        history = DatabaseHistory.EMPTY;
+        for (long minute = 0; minute <= hours * 60L; minute++) {
+            history = history.with(new Sample(
+                    Duration.ofMinutes(minute).toNanos(),
+                    usedBytes.applyAsLong(minute),
+                    compactRevision.applyAsLong(minute)));
+        }
+        return this;
+    }
+
+    NodeFixture withAutoCompaction() {
+        autoCompaction = true;
+        return this;
+    }
+
     NodeFixture withoutMetrics() {
         failure = Optional.of("timed out");
         quota = OptionalLong.empty();
@@ -182,6 +203,8 @@ final class NodeFixture {
                 failure.isPresent() ? List.of() : metrics,
                 failure,
                 quota,
+                autoCompaction,
+                history,
                 disks,
                 certificates,
                 Optional.of(process),
@@ -190,7 +213,8 @@ final class NodeFixture {
 
     private static EtcdMetrics metrics(Duration timestamp, Histogram fsyncs, Histogram commits, double leaderChanges) {
         OptionalDouble absent = OptionalDouble.empty();
-        return new EtcdMetrics(timestamp.toNanos(), fsyncs, commits, leaderChanges, absent, absent, absent, absent);
+        return new EtcdMetrics(
+                timestamp.toNanos(), fsyncs, commits, leaderChanges, absent, absent, absent, absent, absent);
     }
 
     private static Histogram histogram(long fast, long slow) {

@@ -47,7 +47,8 @@ class NodeMonitorIT {
             URI endpoint = cluster.member(0).clientUrl();
             EtcdConnection etcd = connections.get(endpoint);
             NodeMonitor monitor = monitor(
-                    new Sources(List.of(UNREACHABLE_URL, endpoint), OptionalLong.of(1), List.of(), List.of()), () -> 0);
+                    new Sources(List.of(UNREACHABLE_URL, endpoint), OptionalLong.of(1), false, List.of(), List.of()),
+                    () -> 0);
 
             monitor.measure();
             for (int i = 0; i < WRITES; i++) {
@@ -73,11 +74,33 @@ class NodeMonitorIT {
     }
 
     @Test
+    void measure_afterCompaction_recordsCompactedRevision() throws Exception {
+        try (LocalCluster cluster = LocalCluster.plain(1, List.of());
+                TestConnections connections = TestConnections.plain()) {
+            URI endpoint = cluster.member(0).clientUrl();
+            EtcdConnection etcd = connections.get(endpoint);
+            NodeMonitor monitor = monitor(sources(List.of(endpoint), List.of(), List.of()), () -> 0);
+
+            monitor.measure();
+            long revision =
+                    etcd.commit(Transaction.begin().put("/a", "b"), TIMEOUT).revision();
+            etcd.compact(revision, TIMEOUT);
+            monitor.measure();
+
+            assertEquals(
+                    List.of(0L, revision),
+                    monitor.latest().orElseThrow().history().samples().stream()
+                            .map(DatabaseHistory.Sample::compactRevision)
+                            .toList());
+        }
+    }
+
+    @Test
     void measure_allUrlsUnreachable_reportsEachUrl() {
         URI secondUrl = URI.create("http://127.0.0.1:2");
 
-        NodeMeasurements measurements =
-                measureOnce(new Sources(List.of(UNREACHABLE_URL, secondUrl), OptionalLong.of(7), List.of(), List.of()));
+        NodeMeasurements measurements = measureOnce(
+                new Sources(List.of(UNREACHABLE_URL, secondUrl), OptionalLong.of(7), false, List.of(), List.of()));
 
         String failure = measurements.etcdMetricsFailure().orElseThrow();
         assertTrue(failure.contains("http://127.0.0.1:1/metrics: Connection refused"), failure);
@@ -133,11 +156,13 @@ class NodeMonitorIT {
                 Optional.of(new TlsFiles(ca, Optional.of(leaf), Optional.of(Path.of("/pki/client-key.pem")))),
                 List.of(listener, ca));
 
-        assertEquals(new Sources(List.of(UNREACHABLE_URL), NO_QUOTA, List.of(), List.of(ca, leaf, listener)), sources);
+        assertEquals(
+                new Sources(List.of(UNREACHABLE_URL), NO_QUOTA, false, List.of(), List.of(ca, leaf, listener)),
+                sources);
     }
 
     private static Sources sources(List<URI> metrics, List<Path> directories, List<Path> certificates) {
-        return new Sources(metrics, NO_QUOTA, directories, certificates);
+        return new Sources(metrics, NO_QUOTA, false, directories, certificates);
     }
 
     private static NodeMeasurements measureOnce(Sources sources) {

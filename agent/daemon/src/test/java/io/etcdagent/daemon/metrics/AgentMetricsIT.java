@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.backup.Backups.BackupStatus;
+import io.etcdagent.daemon.checks.DatabaseHistory;
 import io.etcdagent.daemon.checks.EtcdMetrics;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.NodeMeasurements;
@@ -177,7 +178,15 @@ class AgentMetricsIT {
         AgentMetrics.writeMeasurements(
                 page,
                 new NodeMeasurements(
-                        List.of(), Optional.empty(), OptionalLong.empty(), List.of(), files, Optional.empty(), 0));
+                        List.of(),
+                        Optional.empty(),
+                        OptionalLong.empty(),
+                        false,
+                        DatabaseHistory.EMPTY,
+                        List.of(),
+                        files,
+                        Optional.empty(),
+                        0));
         Exposition exposition = parsePage();
 
         String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
@@ -256,6 +265,7 @@ class AgentMetricsIT {
                 HISTOGRAM,
                 2,
                 OptionalDouble.empty(),
+                OptionalDouble.empty(),
                 OptionalDouble.of(1),
                 OptionalDouble.of(0),
                 proposalsFailed);
@@ -272,6 +282,8 @@ class AgentMetricsIT {
                 etcdMetrics,
                 Optional.empty(),
                 OptionalLong.of(quota),
+                false,
+                DatabaseHistory.EMPTY,
                 List.of(
                         new DiskSpace(Path.of("/var/lib/etcd"), 100, 60, Optional.empty()),
                         new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle"))),
