@@ -36,6 +36,7 @@ import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.preflight.PendingRestart;
 import io.etcdagent.daemon.preflight.UpgradeCheck;
+import io.etcdagent.daemon.rollout.DefragmentScheduler;
 import io.etcdagent.daemon.rollout.HostChecks;
 import io.etcdagent.daemon.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.rollout.RolloutStore;
@@ -44,6 +45,7 @@ import io.etcdagent.daemon.rollout.UpgradeSteps;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -109,6 +111,7 @@ public final class AgentCore implements AutoCloseable {
     private final Operations operations;
     private final Guard guard;
     private final Rollouts rollouts;
+    private final Optional<DefragmentScheduler> defragmentScheduler;
 
     /** Creates the components. Nothing runs until {@link #start} is called. */
     public AgentCore(
@@ -259,6 +262,8 @@ public final class AgentCore implements AutoCloseable {
                         time),
                 new UpgradeSteps(localEtcd, observer, data.upgradeCheck(), data.backups(), time),
                 config.gateTimeout());
+        defragmentScheduler = config.defragmentWindow()
+                .map(window -> new DefragmentScheduler(window, rollouts, cluster::latestView, time));
     }
 
     LocalEtcd localEtcd() {
@@ -296,12 +301,14 @@ public final class AgentCore implements AutoCloseable {
         operations.start();
         cluster.registry().start();
         rollouts.start();
+        defragmentScheduler.ifPresent(DefragmentScheduler::start);
         extension.startWorkers();
     }
 
     /** Stops all components, even after a partial start. Does not stop etcd. */
     @Override
     public void close() {
+        defragmentScheduler.ifPresent(DefragmentScheduler::close);
         rollouts.close();
         // Operations are closed before the workers: they may still have to start etcd, and the backup disk can hang.
         operations.close();

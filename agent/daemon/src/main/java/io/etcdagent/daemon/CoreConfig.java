@@ -5,6 +5,7 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.rollout.MaintenanceWindow;
 import java.net.URI;
 import java.time.Duration;
 import java.util.Optional;
@@ -17,6 +18,7 @@ import java.util.function.Supplier;
  * @param memberSource returns the local member according to etcd's current configuration, without an ID, or empty if
  *     that could not be read
  * @param gateTimeout how long a rollout waits for a failed gate to pass
+ * @param defragmentWindow when members may be defragmented automatically, or empty for never
  */
 public record CoreConfig(
         Keys keys,
@@ -26,7 +28,8 @@ public record CoreConfig(
         Duration healthInterval,
         Duration verifyTimeout,
         Duration hookTimeout,
-        Duration gateTimeout) {
+        Duration gateTimeout,
+        Optional<MaintenanceWindow> defragmentWindow) {
 
     /** The timeout of one call to the cluster, including failover to other members. */
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
@@ -44,7 +47,8 @@ public record CoreConfig(
                 config.healthInterval(),
                 config.verifyTimeout(),
                 config.hookTimeout(),
-                gateTimeout);
+                gateTimeout,
+                config.defragmentWindow());
     }
 
     static BootstrapPeers bootstrapPeers(AgentConfig config) {

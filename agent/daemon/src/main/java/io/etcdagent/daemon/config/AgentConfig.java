@@ -7,6 +7,7 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.EtcdLogin;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.http.TlsListener;
+import io.etcdagent.daemon.rollout.MaintenanceWindow;
 import io.etcdagent.systemd.UnitName;
 import java.net.InetSocketAddress;
 import java.net.URI;
@@ -22,6 +23,7 @@ import java.util.logging.Level;
  * @param endpoint the client URL of the local member
  * @param tls empty for plaintext connections
  * @param login the credentials for etcd authentication; if empty, the common name of the client certificate is the user
+ * @param defragmentWindow when the agents may defragment members automatically; empty if they never do
  * @param metricsAddress the loopback address that serves metrics without TLS, if any
  * @param thresholds the thresholds of the enabled health checks
  * @param member the discovered configuration of the local member, if any
@@ -38,6 +40,7 @@ public record AgentConfig(
         Duration verifyTimeout,
         Duration hookTimeout,
         Backups.BackupConfig backups,
+        Optional<MaintenanceWindow> defragmentWindow,
         Optional<InetSocketAddress> metricsAddress,
         Level logLevel,
         Optional<TlsListener.Settings> tlsListener,

@@ -10,12 +10,14 @@ import io.etcdagent.daemon.etcd.EtcdLogin;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.http.CertificateRoles;
 import io.etcdagent.daemon.http.TlsListener;
+import io.etcdagent.daemon.rollout.MaintenanceWindow;
 import io.etcdagent.systemd.UnitName;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.UnknownHostException;
 import java.nio.file.Path;
+import java.time.DateTimeException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -80,6 +82,10 @@ final class ConfigParser {
                 seconds(Setting.VERIFY_TIMEOUT),
                 seconds(Setting.HOOK_TIMEOUT),
                 backups(),
+                parseOptional(
+                        Setting.DEFRAGMENT_WINDOW,
+                        ConfigParser::parseWindow,
+                        "a window such as 'Sun 02:00-05:00' or '02:00-05:00 Europe/Berlin'"),
                 parseOptional(
                         Setting.METRICS_LISTEN,
                         ConfigParser::parseLoopbackAddress,
@@ -184,6 +190,14 @@ final class ConfigParser {
         String[] parts = text.split(",", -1);
         require(parts.length == 2 && parts[0].strip().matches("[1-9]\\d{0,3}"), text);
         return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), parseDuration(parts[1]));
+    }
+
+    private static MaintenanceWindow parseWindow(String text) {
+        try {
+            return MaintenanceWindow.parse(text);
+        } catch (DateTimeException e) {
+            throw new IllegalArgumentException(text, e);
+        }
     }
 
     private static Duration parseDuration(String text) {

@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  * @param days the days on which the window opens
  * @param end the closing time, which falls on the next day unless it is later than {@code start}
  */
-record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, LocalTime end, ZoneId zone) {
+public record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, LocalTime end, ZoneId zone) {
 
     private static final Pattern SYNTAX =
             Pattern.compile("(?:([A-Za-z.,]+) +)?([0-9]{1,2}:[0-9]{2})-([0-9]{1,2}:[0-9]{2})(?: +([A-Za-z0-9_/+-]+))?");
@@ -41,7 +41,7 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
      *
      * @throws DateTimeException if the text is invalid
      */
-    static MaintenanceWindow parse(String text) {
+    public static MaintenanceWindow parse(String text) {
         return parse(text, LOCALTIME_FILE);
     }
 
@@ -108,6 +108,17 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
 
     /** Returns when the window next opens, or empty while it is open. */
     Optional<ZonedDateTime> nextOpening(Instant now) {
+        return Optional.of(opening(now).atZone(zone))
+                .filter(opening -> opening.toInstant().isAfter(now));
+    }
+
+    /** Returns when the window last opened, or empty while it is closed. */
+    Optional<Instant> openSince(Instant now) {
+        return Optional.of(opening(now)).filter(opening -> !opening.isAfter(now));
+    }
+
+    /** Returns the start of the first occurrence that has not ended yet. */
+    private Instant opening(Instant now) {
         // A window that ends after midnight may have opened yesterday.
         LocalDate day = now.atZone(zone).toLocalDate().minusDays(1);
         while (true) {
@@ -118,7 +129,7 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
                     .toInstant();
             // A switch to daylight saving time can skip the whole window.
             if (days.contains(day.getDayOfWeek()) && now.isBefore(closesAt) && opensAt.isBefore(closesAt)) {
-                return Optional.of(opensAt.atZone(zone)).filter(opening -> opensAt.isAfter(now));
+                return opensAt;
             }
             day = day.plusDays(1);
         }

@@ -69,6 +69,9 @@ public record Rollout(
     @Json
     public record Authorization(long serial, String mac) {}
 
+    /** The request digest of the rollouts that {@link DefragmentScheduler} starts. No API request has this digest. */
+    static final String SCHEDULED_DIGEST = "scheduled";
+
     static final NextStep SHOW_ROLLOUT = new NextStep("To see the rollout", "etcd-agentctl rollout");
 
     String id() {
@@ -98,6 +101,11 @@ public record Rollout(
     Optional<ZonedDateTime> nextOpening(Instant now) {
         return Optional.ofNullable(window)
                 .flatMap(text -> MaintenanceWindow.parse(text).nextOpening(now));
+    }
+
+    /** Returns whether the agents started this rollout on a schedule, rather than at an operator's request. */
+    boolean isScheduled() {
+        return idempotencyKey != null && idempotencyKey.requestDigest().equals(SCHEDULED_DIGEST);
     }
 
     /** Returns whether the rollout is running or paused, which prevents starting another one. */

@@ -217,6 +217,11 @@ final class RolloutWorker {
             return true;
         }
         Optional<ZonedDateTime> nextOpening = rollout.nextOpening(time.now());
+        if (nextOpening.isPresent() && rollout.isScheduled()) {
+            // Waiting for the next window would block the operators' rollouts, possibly for a week.
+            report(rollout, localMember, RolloutMemberState.SKIPPED, Notice.of("The maintenance window has closed."));
+            return true;
+        }
         if (nextOpening.isPresent()) {
             Notice notice = Notice.of("Waiting for the maintenance window, which opens at "
                     + OPENING_FORMAT.format(nextOpening.get()) + ".");

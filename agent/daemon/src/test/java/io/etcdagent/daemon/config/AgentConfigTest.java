@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.EtcdLogin;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.http.CertificateRoles;
 import io.etcdagent.daemon.http.TlsListener;
+import io.etcdagent.daemon.rollout.MaintenanceWindow;
 import io.etcdagent.daemon.tls.CertificateNames.Kind;
 import io.etcdagent.systemd.UnitName;
 import java.net.InetAddress;
@@ -62,6 +63,7 @@ class AgentConfigTest {
                 invalid(Setting.VERIFY_TIMEOUT, "86401", "-1"),
                 invalid(Setting.BACKUP_INTERVAL, "6", "0h", "30s"),
                 invalid(Setting.BACKUP_DIR, "backups"),
+                invalid(Setting.DEFRAGMENT_WINDOW, "Sunday", "02:00-25:00", "02:00-05:00 Mars/Olympus"),
                 invalid(Setting.BACKUP_RETENTION, "4", "0,2d", "2d,4"),
                 invalid(Setting.LISTEN, "2390", ":2390", "10.0.0.1", "10.0.0.1:0", "10.0.0.1:65536"),
                 invalid(Setting.LISTEN, "10.0.0.256:2390", "010.0.0.1:2390", "::1:2390", "[10.0.0.1]:2390"),
@@ -106,6 +108,7 @@ class AgentConfigTest {
                                 Path.of("/var/lib/etcd-agent/backups"),
                                 new Retention(4, Duration.ofDays(2))),
                         Optional.empty(),
+                        Optional.empty(),
                         Level.INFO,
                         Optional.empty(),
                         Check.thresholds(check -> check.parseThreshold(check.defaultThreshold())),
@@ -132,6 +135,7 @@ class AgentConfigTest {
         environment.put("ETCD_AGENT_BACKUP_INTERVAL", "6h");
         environment.put("ETCD_AGENT_BACKUP_DIR", "/b");
         environment.put("ETCD_AGENT_BACKUP_RETENTION", "10, 90m");
+        environment.put("ETCD_AGENT_DEFRAGMENT_WINDOW", "Sun 02:00-05:00 UTC");
         environment.put("ETCD_AGENT_LISTEN", "10.0.0.1:2390");
         environment.put("ETCD_AGENT_LISTEN_CERT", "/pki/server.pem");
         environment.put("ETCD_AGENT_LISTEN_KEY", "/pki/server-key.pem");
@@ -163,6 +167,7 @@ class AgentConfigTest {
                                 Optional.of(Duration.ofHours(6)),
                                 Path.of("/b"),
                                 new Retention(10, Duration.ofMinutes(90))),
+                        Optional.of(MaintenanceWindow.parse("Sun 02:00-05:00 UTC")),
                         Optional.of(new InetSocketAddress(InetAddress.getLoopbackAddress(), 2391)),
                         Level.WARNING,
                         Optional.of(new TlsListener.Settings(

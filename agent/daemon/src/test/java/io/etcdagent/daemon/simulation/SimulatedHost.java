@@ -8,6 +8,7 @@ import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.rollout.MaintenanceWindow;
 import io.etcdagent.daemon.simulation.EtcdFiles.EtcdFile;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
 import io.etcdagent.daemon.simulation.filesystem.Volume;
@@ -65,6 +66,8 @@ final class SimulatedHost {
 
     /** The endpoint that the agent is configured with, or empty if it uses the one in etcd's settings. */
     private Optional<URI> explicitEndpoint = Optional.empty();
+
+    private Optional<MaintenanceWindow> defragmentWindow = Optional.empty();
 
     private SimulatedTime process;
     private Optional<SimulatedAgent> agent = Optional.empty();
@@ -579,5 +582,15 @@ final class SimulatedHost {
         send(
                 "change rollout state",
                 target -> target.rollouts().change(Optional.empty(), Optional.empty(), targetState, "op", ""));
+    }
+
+    Optional<MaintenanceWindow> defragmentWindow() {
+        return defragmentWindow;
+    }
+
+    /** Sets {@code ETCD_AGENT_DEFRAGMENT_WINDOW} and restarts the agent. */
+    void setDefragmentWindow(String window) {
+        defragmentWindow = Optional.of(MaintenanceWindow.parse(window));
+        restartAgent();
     }
 }

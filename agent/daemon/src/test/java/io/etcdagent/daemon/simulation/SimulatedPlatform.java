@@ -73,6 +73,7 @@ final class SimulatedPlatform extends Platform {
                         Optional.empty(),
                         path(SimulatedDisk.BACKUP_DIRECTORY),
                         new BackupFiles.Retention(4, Duration.ofDays(2))),
+                host.defragmentWindow(),
                 Optional.empty(),
                 Level.INFO,
                 Optional.empty(),
