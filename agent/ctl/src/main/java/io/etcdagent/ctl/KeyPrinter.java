@@ -41,6 +41,9 @@ final class KeyPrinter {
      */
     private static final int MAX_LEASES_SHOWN = 20;
 
+    /** With this many leases, the listed ones are no longer representative, so a summary follows. */
+    private static final int MIN_LEASES_FOR_GROUPS = 1000;
+
     private static final int[] COLUMN_WIDTHS = {12, 12, 8, 16, 8};
     private static final String LEASE_ROW_FORMAT = "%-16s  %9s  %9s  %s";
 
@@ -202,17 +205,20 @@ final class KeyPrinter {
         });
         if (!ctl.isJson()) {
             terminal.printBuffered(counts.summary());
+            counts.groupLines().forEach(terminal::printBuffered);
         }
         return ExitCode.OK;
     }
 
     private static final class LeaseCounts {
+        private final LeaseGroups groups = new LeaseGroups();
         private long withKeys;
         private long withoutKeys;
         private long unknown;
 
         /** Counts a lease, and returns whether it should be listed. */
         boolean add(LeaseView lease) {
+            groups.add(lease);
             List<String> keys = lease.keys();
             if (keys == null) {
                 return ++unknown <= MAX_LEASES_SHOWN;
@@ -220,8 +226,16 @@ final class KeyPrinter {
             return (keys.isEmpty() ? ++withoutKeys : ++withKeys) <= MAX_LEASES_SHOWN;
         }
 
+        private long total() {
+            return withKeys + withoutKeys + unknown;
+        }
+
+        List<String> groupLines() {
+            return total() < MIN_LEASES_FOR_GROUPS ? List.of() : groups.lines();
+        }
+
         String summary() {
-            long total = withKeys + withoutKeys + unknown;
+            long total = total();
             boolean truncated = Math.max(unknown, Math.max(withKeys, withoutKeys)) > MAX_LEASES_SHOWN;
             return total + (total == 1 ? " lease (" : " leases (") + withKeys + " with keys, " + withoutKeys
                     + " without" + (unknown == 0 ? "" : ", " + unknown + " unknown") + ")."
