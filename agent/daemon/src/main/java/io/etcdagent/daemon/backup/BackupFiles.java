@@ -241,7 +241,9 @@ public class BackupFiles {
 
     private MvccStore.Info verifyTempFile(EtcdConnection member) throws IOException, SnapshotException {
         try {
-            return verify(tempFile);
+            // The checksum was verified during the download.
+            requireValid(read(tempFile, MvccStore::checkStructure));
+            return read(tempFile, MvccStore::info);
         } catch (SnapshotException e) {
             throw new SnapshotException(
                     "The snapshot of " + member.endpoint() + " is corrupt and was discarded: " + e.getMessage()
@@ -315,7 +317,7 @@ public class BackupFiles {
      */
     public void verify(Backup backup) throws SnapshotException {
         try {
-            verify(backup.file());
+            verifyWithChecksum(backup.file());
         } catch (IOException e) {
             throw new SnapshotException("Cannot read backup " + backup.file() + ": " + e, e);
         } catch (SnapshotException e) {
@@ -333,16 +335,24 @@ public class BackupFiles {
     }
 
     /** Verifies the checksum and the structure of the file, like {@code etcd-agentctl db check}. */
-    private static MvccStore.Info verify(Path file) throws IOException, SnapshotException {
+    private static void verifyWithChecksum(Path file) throws IOException, SnapshotException {
+        BoltCheck.CheckResult result = read(file, MvccStore::check);
+        requireValid(result);
+        if (result.checksumValid().isEmpty()) {
+            throw new SnapshotException("the checksum is missing");
+        }
+        read(file, MvccStore::info);
+    }
+
+    private static void requireValid(BoltCheck.CheckResult result) throws SnapshotException {
+        if (!result.valid()) {
+            throw new SnapshotException(result.corruptions().get(0).problem());
+        }
+    }
+
+    private static <T> T read(Path file, MvccStore.Query<T> query) throws IOException, SnapshotException {
         try {
-            BoltCheck.CheckResult check = MvccStore.read(file, MvccStore::check).value();
-            if (!check.valid()) {
-                throw new SnapshotException(check.corruptions().get(0).problem());
-            }
-            if (check.checksumValid().isEmpty()) {
-                throw new SnapshotException("the checksum is missing");
-            }
-            return MvccStore.read(file, MvccStore::info).value();
+            return MvccStore.read(file, query).value();
         } catch (CorruptionException e) {
             throw new SnapshotException(e.corruption().problem(), e);
         }

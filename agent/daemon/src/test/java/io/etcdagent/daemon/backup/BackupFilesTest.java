@@ -17,6 +17,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.testing.StoreWriter;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -29,6 +30,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.security.MessageDigest;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
@@ -124,6 +126,14 @@ class BackupFilesTest {
         assertEquals(database.length + 32, Files.size(backup.file()));
         assertEquals(List.of(backup), files.list());
         files.verify(backup);
+    }
+
+    @Test
+    void checkStructure_wrongChecksum_doesNotHashFile() throws Exception {
+        Path file = Files.write(directory.resolve("snapshot"), Arrays.copyOf(database, database.length + 32));
+
+        assertTrue(MvccStore.read(file, MvccStore::checkStructure).value().valid());
+        assertFalse(MvccStore.read(file, MvccStore::check).value().valid());
     }
 
     /** A cluster that is recreated with the same settings has the same member IDs. */

@@ -29,7 +29,7 @@ public final class BoltCheck {
      * The output of {@code db check -o json}.
      *
      * @param usedPages the number of pages in all trees, plus the two meta pages
-     * @param checksumValid whether the snapshot checksum matches; empty if the file is not a snapshot
+     * @param checksumValid whether the snapshot checksum matches; empty if the file is not a snapshot or was not hashed
      * @param corruptionCount the number of corruptions, up to 10,000
      * @param corruptions the first few corruptions
      */
@@ -80,11 +80,11 @@ public final class BoltCheck {
         this.walker = file.new TreeWalker(collector);
     }
 
-    static CheckResult of(BoltFile file, EntryCheck entryCheck) throws IOException {
-        return new BoltCheck(file, entryCheck).run();
+    static CheckResult of(BoltFile file, EntryCheck entryCheck, boolean withChecksum) throws IOException {
+        return new BoltCheck(file, entryCheck).run(withChecksum);
     }
 
-    private CheckResult run() throws IOException {
+    private CheckResult run(boolean withChecksum) throws IOException {
         for (int page = 0; page < 2; page++) {
             int number = page;
             runAndReport(() -> file.parseMeta(number));
@@ -101,7 +101,7 @@ public final class BoltCheck {
                     "the key or meta bucket is missing: the file is either a torn copy of a live database"
                             + " or not an etcd database");
         }
-        Optional<Boolean> checksumValid = verifyChecksum();
+        Optional<Boolean> checksumValid = withChecksum ? verifyChecksum() : Optional.empty();
         long usedPages = walker.visitedPages.cardinality() + 2L;
         return new CheckResult(
                 file.path().toString(),

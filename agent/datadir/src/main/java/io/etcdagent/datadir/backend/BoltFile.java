@@ -448,8 +448,7 @@ public final class BoltFile implements Closeable {
             if (page.id != 0) {
                 int from = Math.toIntExact(page.id);
                 int to = from + page.bytes.size() / pageSize;
-                int overlap = visitedPages.nextSetBit(from);
-                if (overlap >= 0 && overlap < to) {
+                if (!visitedPages.get(from, to).isEmpty()) {
                     throw page.corruptionException(0, "page " + page.id + " is referenced more than once");
                 }
                 visitedPages.set(from, to);

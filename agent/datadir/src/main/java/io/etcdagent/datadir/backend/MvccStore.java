@@ -385,7 +385,16 @@ public final class MvccStore {
      * check.
      */
     public BoltCheck.CheckResult check(Runnable beforeEntry) throws IOException {
-        return BoltCheck.of(file, (bucket, key, value) -> {
+        return BoltCheck.of(file, entryCheck(beforeEntry), /* withChecksum= */ true);
+    }
+
+    /** Like {@link #check()}, for a snapshot whose checksum was already verified while it was downloaded. */
+    public BoltCheck.CheckResult checkStructure() throws IOException {
+        return BoltCheck.of(file, entryCheck(() -> {}), /* withChecksum= */ false);
+    }
+
+    private BoltCheck.EntryCheck entryCheck(Runnable beforeEntry) {
+        return (bucket, key, value) -> {
             beforeEntry.run();
             switch (bucket) {
                 case "key" -> {
@@ -404,7 +413,7 @@ public final class MvccStore {
                 case "alarm" -> parseAlarm(key);
                 default -> {}
             }
-        });
+        };
     }
 
     /** Visits all changes up to a revision, oldest first. */
