@@ -188,7 +188,7 @@ public class BackupFiles {
                 throw new SnapshotException("Expected member " + expectedId.hex() + " at " + member.endpoint()
                         + ", but found " + actualId.hex() + ".");
             }
-            VerifiedSnapshot snapshot = new SnapshotFile(tempFile).take(member, () -> {});
+            VerifiedSnapshot snapshot = new SnapshotFile(tempFile, time).take(member, () -> {});
             MvccStore.Info info = verifyTempFile(member);
             Path file = directory.resolve("etcd-" + TIME_FORMAT.format(startedAt) + "-r" + info.revision() + ".db");
             Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);

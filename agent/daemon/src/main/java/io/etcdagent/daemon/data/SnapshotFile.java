@@ -4,6 +4,8 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnection.SnapshotReceiver;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.storage.WriteBehind;
+import io.etcdagent.daemon.time.Time;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.BoltFile;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
@@ -36,9 +38,11 @@ public final class SnapshotFile {
 
     private final Path path;
     private final Path directory;
+    private final Time time;
 
     /** Creates an instance for an absolute path in an existing directory. */
-    public SnapshotFile(Path path) {
+    public SnapshotFile(Path path, Time time) {
+        this.time = time;
         this.path = path;
         Path parent = path.getParent();
         if (parent == null) {
@@ -101,10 +105,11 @@ public final class SnapshotFile {
                 partFile,
                 Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
-            Download download = new Download(channel, onProgress);
+            WriteBehind writer = new WriteBehind(channel, () -> channel.force(true), time);
+            Download download = new Download(writer, onProgress);
             member.snapshot(download, timeout, idleTimeout);
             String sha256 = download.verify();
-            channel.force(true);
+            writer.finish();
             return sha256;
         }
     }
@@ -129,14 +134,14 @@ public final class SnapshotFile {
     /** Writes the snapshot to disk. etcd's count of remaining bytes excludes the checksum. */
     private final class Download implements SnapshotReceiver {
 
-        private final FileChannel channel;
+        private final WriteBehind writer;
         private final Runnable onProgress;
         private SnapshotChecksum checksum = new SnapshotChecksum(0);
         private long databaseBytes;
         private long receivedBytes;
 
-        Download(FileChannel channel, Runnable onProgress) {
-            this.channel = channel;
+        Download(WriteBehind writer, Runnable onProgress) {
+            this.writer = writer;
             this.onProgress = onProgress;
         }
 
@@ -154,9 +159,7 @@ public final class SnapshotFile {
                 throw new IOException("the member reports " + remaining + " bytes remaining after " + receivedBytes
                         + " of " + databaseBytes + " bytes");
             }
-            while (chunk.hasRemaining()) {
-                channel.write(chunk);
-            }
+            writer.write(chunk);
             onProgress.run();
         }
 

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection.SnapshotReceiver;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
@@ -79,6 +80,10 @@ class SnapshotFileIT {
         return directory.resolve("etcd.db");
     }
 
+    private SnapshotFile snapshotFile() {
+        return new SnapshotFile(file(), new SystemTime());
+    }
+
     private List<String> fileNames() throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             return files.map(path -> path.getFileName().toString()).toList();
@@ -86,7 +91,7 @@ class SnapshotFileIT {
     }
 
     private VerifiedSnapshot take(EtcdConnection connection) throws SnapshotException {
-        return new SnapshotFile(file()).take(connection, TIMEOUT, IDLE_TIMEOUT, () -> {});
+        return snapshotFile().take(connection, TIMEOUT, IDLE_TIMEOUT, () -> {});
     }
 
     private void assertRejected(String expectedMessage, UnaryOperator<SnapshotReceiver> tamper) throws IOException {
@@ -99,8 +104,7 @@ class SnapshotFileIT {
     @Test
     void take_producesFileThatEtcdctlRestores() throws Exception {
         AtomicInteger chunks = new AtomicInteger();
-        VerifiedSnapshot snapshot =
-                new SnapshotFile(file()).take(connection(), TIMEOUT, IDLE_TIMEOUT, chunks::incrementAndGet);
+        VerifiedSnapshot snapshot = snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, chunks::incrementAndGet);
 
         assertEquals(List.of("etcd.db"), fileNames());
         assertEquals(file(), snapshot.path());
@@ -229,7 +233,7 @@ class SnapshotFileIT {
         try {
             SnapshotException failure = assertThrows(
                     SnapshotException.class,
-                    () -> new SnapshotFile(file()).take(connection(), timeout, idleTimeout, () -> member.pause()));
+                    () -> snapshotFile().take(connection(), timeout, idleTimeout, () -> member.pause()));
             assertTrue(failure.getMessage().contains(expectedMessage), failure.getMessage());
             assertEquals(List.of(), fileNames());
         } finally {
@@ -245,7 +249,7 @@ class SnapshotFileIT {
         String sentBytesMetric = "etcd_network_client_grpc_sent_bytes_total";
         double before = member.metric(sentBytesMetric, "");
         FutureTask<VerifiedSnapshot> task =
-                new FutureTask<>(() -> new SnapshotFile(file()).take(connection(), TIMEOUT, IDLE_TIMEOUT, () -> {
+                new FutureTask<>(() -> snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, () -> {
                     started.countDown();
                     try {
                         release.await();

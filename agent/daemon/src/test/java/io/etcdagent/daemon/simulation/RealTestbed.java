@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdLogin;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.DataDirectorySnapshot;
@@ -131,7 +132,7 @@ final class RealTestbed implements Testbed, AutoCloseable {
 
     @Override
     public void restore(EtcdConnection source, NodeSettings target, long bump) throws SnapshotException {
-        Path snapshot = new SnapshotFile(directory.resolve("snapshot.db"))
+        Path snapshot = new SnapshotFile(directory.resolve("snapshot.db"), new SystemTime())
                 .take(source, () -> {})
                 .path();
         List<String> command = new ArrayList<>(List.of(

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
@@ -180,7 +181,7 @@ public class MemberData {
      * @param name the file name without its extension
      * @param onProgress called whenever data is received
      */
-    public VerifiedSnapshot takeSnapshot(EtcdConnection member, String name, Runnable onProgress)
+    public VerifiedSnapshot takeSnapshot(EtcdConnection member, String name, Time time, Runnable onProgress)
             throws SnapshotException {
         Path snapshots = stateDirectory.resolve("snapshots");
         try {
@@ -192,7 +193,7 @@ public class MemberData {
         } catch (IOException e) {
             throw new SnapshotException("Cannot save a snapshot in " + snapshots + ": " + e, e);
         }
-        return new SnapshotFile(snapshotPath(name)).take(member, onProgress);
+        return new SnapshotFile(snapshotPath(name), time).take(member, onProgress);
     }
 
     Path snapshotPath(String name) {

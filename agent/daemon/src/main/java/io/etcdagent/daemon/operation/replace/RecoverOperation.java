@@ -227,7 +227,10 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         String label = source.member().label();
         try {
             VerifiedSnapshot snapshot = memberData.takeSnapshot(
-                    connections.get(source.endpoint().orElseThrow()), run.id(), run.events()::recordHeartbeat);
+                    connections.get(source.endpoint().orElseThrow()),
+                    run.id(),
+                    run.time(),
+                    run.events()::recordHeartbeat);
             run.reportProgress("saved and verified a snapshot of " + label + " (" + FileSize.format(snapshot.bytes())
                     + ", SHA-256 " + snapshot.sha256() + "): " + snapshot.path());
         } catch (SnapshotException e) {

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FileTree;
 import java.io.IOException;
@@ -129,7 +130,11 @@ class MemberDataTest {
             assertThrows(
                     SnapshotException.class,
                     () -> memberData()
-                            .takeSnapshot(connections.get(URI.create("http://127.0.0.1:1")), "current", () -> {}));
+                            .takeSnapshot(
+                                    connections.get(URI.create("http://127.0.0.1:1")),
+                                    "current",
+                                    new SystemTime(),
+                                    () -> {}));
         }
 
         assertEquals(Set.of("previous.db"), FileTree.of(snapshots).names());
