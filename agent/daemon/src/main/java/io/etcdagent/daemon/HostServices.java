@@ -168,6 +168,7 @@ final class HostServices implements AgentCore.Extension {
                         config.backups().directory(),
                         host.identity().host(),
                         config.backups().retention(),
+                        platform.processLauncher(),
                         time),
                 backupHooks,
                 cluster::connection,

@@ -9,11 +9,13 @@ import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.FileStore;
 import java.nio.file.Files;
@@ -51,6 +53,7 @@ public class BackupFiles {
     private static final Logger log = LoggerFactory.getLogger(BackupFiles.class);
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration EVICTION_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration REHEARSAL_INTERVAL = Duration.ofDays(7);
     private static final Duration REHEARSAL_RETRY_DELAY = Duration.ofDays(1);
@@ -84,6 +87,7 @@ public class BackupFiles {
     private final Path directory;
     private final Path tempFile;
     private final Retention retention;
+    private final ProcessLauncher launcher;
     private final Time time;
 
     /**
@@ -91,10 +95,11 @@ public class BackupFiles {
      *
      * @param host the name of this host, because several hosts may share the directory
      */
-    public BackupFiles(Path directory, String host, Retention retention, Time time) {
+    public BackupFiles(Path directory, String host, Retention retention, ProcessLauncher launcher, Time time) {
         this.directory = directory;
         this.tempFile = directory.resolve("unfinished-" + host);
         this.retention = retention;
+        this.launcher = launcher;
         this.time = time;
     }
 
@@ -193,6 +198,7 @@ public class BackupFiles {
             Path file = directory.resolve("etcd-" + TIME_FORMAT.format(startedAt) + "-r" + info.revision() + ".db");
             Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
             AtomicFile.syncParent(file);
+            evictFromPageCache(file);
             Backup backup = new Backup(file, startedAt, info.revision(), snapshot.bytes(), false);
             if (deleteExpired) {
                 deleteExpired(backup, member);
@@ -203,6 +209,23 @@ public class BackupFiles {
             throw new SnapshotException("Cannot read a snapshot from etcd: " + e.getMessage(), e);
         } catch (IOException e) {
             throw new SnapshotException("Cannot write to " + directory + ": " + e, e);
+        }
+    }
+
+    /**
+     * Leaves the page cache to etcd, whose database is memory-mapped. Java cannot call posix_fadvise(2), but dd can. A
+     * new backup is evicted only after its verification, whose random reads would otherwise compete with etcd for the
+     * disk.
+     */
+    private void evictFromPageCache(Path file) {
+        try {
+            Command.Result result = launcher.run(
+                    new Command(List.of("dd", "if=" + file, "iflag=nocache", "count=0"), EVICTION_TIMEOUT));
+            if (!result.succeeded()) {
+                log.debug("Cannot evict {} from the page cache: {}", file, result.stderr());
+            }
+        } catch (IOException e) {
+            log.debug("Cannot evict {} from the page cache: {}", file, e.getMessage());
         }
     }
 
@@ -318,6 +341,7 @@ public class BackupFiles {
     public void verify(Backup backup) throws SnapshotException {
         try {
             verifyWithChecksum(backup.file());
+            evictFromPageCache(backup.file());
         } catch (IOException e) {
             throw new SnapshotException("Cannot read backup " + backup.file() + ": " + e, e);
         } catch (SnapshotException e) {

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.testing.StoreWriter;
 import java.io.IOException;
@@ -24,6 +25,7 @@ import java.io.RandomAccessFile;
 import java.lang.reflect.Proxy;
 import java.net.URI;
 import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -64,7 +66,11 @@ class BackupFilesTest {
     void setUp() {
         directory = parent.resolve("backups");
         files = new BackupFiles(
-                directory, "host1", new Retention(2, HOUR.multipliedBy(3)), new FakeTime(System::nanoTime, () -> now));
+                directory,
+                "host1",
+                new Retention(2, HOUR.multipliedBy(3)),
+                new ProcessLauncher(),
+                new FakeTime(System::nanoTime, () -> now));
         assertTrue(files.blocker(1).isEmpty());
     }
 
@@ -126,6 +132,24 @@ class BackupFilesTest {
         assertEquals(database.length + 32, Files.size(backup.file()));
         assertEquals(List.of(backup), files.list());
         files.verify(backup);
+    }
+
+    @Test
+    void createAndVerify_evictBackupFromPageCache() throws Exception {
+        Backup backup = createBackup();
+        // A file in a tmpfs exists only in the page cache.
+        boolean inTmpfs = Files.getFileStore(backup.file()).type().equals("tmpfs");
+        assertEquals(inTmpfs, isCached(backup.file()));
+
+        files.verify(backup);
+
+        assertEquals(inTmpfs, isCached(backup.file()));
+    }
+
+    private static boolean isCached(Path file) throws IOException {
+        try (FileChannel channel = FileChannel.open(file)) {
+            return channel.map(FileChannel.MapMode.READ_ONLY, 0, 1).isLoaded();
+        }
     }
 
     @Test
@@ -310,7 +334,11 @@ class BackupFilesTest {
     @Test
     void blocker_directoryCannotBeCreated_includesRemedy() {
         BackupFiles missingParent = new BackupFiles(
-                parent.resolve("not/there"), "host1", new Retention(1, HOUR), new FakeTime(System::nanoTime));
+                parent.resolve("not/there"),
+                "host1",
+                new Retention(1, HOUR),
+                new ProcessLauncher(),
+                new FakeTime(System::nanoTime));
 
         String blocker = missingParent.blocker(1).orElseThrow();
 

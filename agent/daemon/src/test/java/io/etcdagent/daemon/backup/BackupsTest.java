@@ -13,6 +13,7 @@ import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import java.nio.file.Path;
@@ -102,7 +103,7 @@ class BackupsTest {
         SharedState cache = new SharedState(etcd, keys, callTimeout, callTimeout, time);
         return new Backups(
                 new Backups.BackupConfig(Optional.empty(), directory, retention),
-                new BackupFiles(directory, "host1", retention, time),
+                new BackupFiles(directory, "host1", retention, new ProcessLauncher(), time),
                 new BackupHooks(directory, new FakeHooks(), time),
                 member -> {
                     throw new AssertionError("Unexpected member lookup");

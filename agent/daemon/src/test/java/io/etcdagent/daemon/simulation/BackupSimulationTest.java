@@ -48,6 +48,7 @@ class BackupSimulationTest {
                     host.disk().path("/backups"),
                     host.name(),
                     new Retention(1, INTERVAL),
+                    host.programs(),
                     cluster.scheduler.newProcess("disk"));
             this.cluster = cluster;
             this.name = host.name();

@@ -59,6 +59,10 @@ final class SimulatedPrograms extends ProcessLauncher {
     /** The calls of the preflight do not wait, because it holds a monitor. */
     @Override
     public Command.Result run(Command command) throws IOException {
+        if (command.argv().contains("iflag=nocache")) {
+            // The page cache is not simulated.
+            return new Command.Result(0, "", "");
+        }
         scheduler.currentTask();
         List<String> argv = command.argv();
         if (argv.contains("--version")) {
