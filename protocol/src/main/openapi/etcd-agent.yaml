@@ -1479,7 +1479,7 @@ components:
         state:
           $ref: "#/components/schemas/OperationState"
           description: One of running, succeeded or failed.
-        message: { type: string }
+        message: { type: string, description: "The progress while the task is running, and then its result." }
 
     AlarmsView:
       type: object

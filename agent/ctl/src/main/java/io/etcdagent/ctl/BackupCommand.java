@@ -3,6 +3,7 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.terminal.Text.formatDuration;
 
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
@@ -32,7 +33,7 @@ import picocli.CommandLine.Command;
         footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
 class BackupCommand implements Subcommand {
 
-    private static final long POLL_INTERVAL_MILLIS = 500;
+    private static final long POLL_INTERVAL_MILLIS = 100;
 
     static CommandLine commandLine() {
         return new CommandLine(new BackupCommand())
@@ -127,11 +128,14 @@ class BackupCommand implements Subcommand {
             throws AgentException, CommandException, InterruptedException {
         BackupTask initialTask = requireTask(ctl.request(agent -> agent.startBackup(request)));
         BackupTask task = initialTask;
-        while (task.state() == OperationState.RUNNING) {
-            TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL_MILLIS);
-            task = requireTask(ctl.agent().backups());
-            if (!task.id().equals(initialTask.id())) {
-                throw agentRestarted();
+        try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
+            while (task.state() == OperationState.RUNNING) {
+                progress.update(task::message);
+                TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL_MILLIS);
+                task = requireTask(ctl.agent().backups());
+                if (!task.id().equals(initialTask.id())) {
+                    throw agentRestarted();
+                }
             }
         }
         boolean succeeded = task.state() == OperationState.SUCCEEDED;

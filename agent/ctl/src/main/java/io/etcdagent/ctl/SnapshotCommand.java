@@ -2,19 +2,20 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.CommandException.usage;
 
-import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.SavedSnapshot;
+import io.etcdagent.protocol.TransferProgress;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.Download;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -32,9 +33,6 @@ import picocli.CommandLine.Parameters;
         })
 final class SnapshotCommand implements Subcommand {
 
-    private static final String CLEAR_LINE = "\r\u001b[K";
-    private static final long PROGRESS_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
-
     @Parameters(paramLabel = "FILE", description = "The file to create")
     private String file = "";
 
@@ -48,24 +46,24 @@ final class SnapshotCommand implements Subcommand {
     @Option(names = "--force", description = "Replace FILE if it exists")
     private boolean force;
 
-    private long lastProgressNanos = System.nanoTime();
-    private boolean progressShown;
-
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
         SnapshotTarget target = target();
         target.validate(ctl.findOtherEtcdUser());
         SavedSnapshot result;
-        try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT)) {
-            result =
-                    target.save(download, received -> showProgress(ctl.terminal(), received, download.contentLength()));
+        try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT);
+                ProgressLine progress = new ProgressLine(ctl.terminal())) {
+            long startNanos = System.nanoTime();
+            result = target.save(
+                    download,
+                    received -> progress.update(() -> new TransferProgress(
+                                    received,
+                                    download.contentLength(),
+                                    Duration.ofNanos(System.nanoTime() - startNanos))
+                            .describe()));
         } catch (IOException e) {
             throw new CommandException(
                     ExitCode.FAILED, Notice.of("No snapshot was saved.").withDetail(String.valueOf(e.getMessage())), e);
-        } finally {
-            if (progressShown) {
-                ctl.terminal().err().print(CLEAR_LINE);
-            }
         }
         return ctl.print(
                 result,
@@ -82,17 +80,6 @@ final class SnapshotCommand implements Subcommand {
             throw usage("A snapshot cannot be written to standard output. For a file named '-', use './-'.");
         }
         return new SnapshotTarget(Path.of(file).toAbsolutePath().normalize(), force);
-    }
-
-    private void showProgress(Terminal terminal, long received, long total) {
-        if (terminal.tty() && System.nanoTime() - lastProgressNanos > PROGRESS_INTERVAL_NANOS) {
-            lastProgressNanos = System.nanoTime();
-            progressShown = true;
-            terminal.err()
-                    .print(CLEAR_LINE + FileSize.format(received) + " of " + FileSize.format(total) + ", "
-                            + received * 100 / total + "%");
-            terminal.err().flush();
-        }
     }
 
     @Override

@@ -15,6 +15,7 @@ import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.TransferProgress;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.FileStore;
@@ -34,6 +35,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -182,9 +184,12 @@ public class BackupFiles {
      *
      * @param expectedId the member whose data the backup must contain
      * @param deleteExpired whether to apply the retention policy afterwards
+     * @param onProgress called whenever data arrives; the verification follows the last call
      * @throws SnapshotException if the backup fails or is corrupt; {@link #deleteTempFiles} cleans up after that
      */
-    public Backup create(EtcdConnection member, MemberId expectedId, boolean deleteExpired) throws SnapshotException {
+    public Backup create(
+            EtcdConnection member, MemberId expectedId, boolean deleteExpired, Consumer<TransferProgress> onProgress)
+            throws SnapshotException {
         Instant startedAt = time.now();
         try {
             deleteTempFiles();
@@ -193,7 +198,7 @@ public class BackupFiles {
                 throw new SnapshotException("Expected member " + expectedId.hex() + " at " + member.endpoint()
                         + ", but found " + actualId.hex() + ".");
             }
-            VerifiedSnapshot snapshot = new SnapshotFile(tempFile, time).take(member, () -> {});
+            VerifiedSnapshot snapshot = new SnapshotFile(tempFile, time).take(member, onProgress);
             MvccStore.Info info = verifyTempFile(member);
             Path file = directory.resolve("etcd-" + TIME_FORMAT.format(startedAt) + "-r" + info.revision() + ".db");
             Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);

@@ -39,6 +39,7 @@ import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.TransferProgress;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.DateTimeException;
@@ -172,6 +173,9 @@ public final class Backups implements AutoCloseable {
 
     /** The latest on-demand backup or verification. While it is running, only the loop thread modifies this field. */
     private volatile @Nullable BackupTask task;
+
+    /** The progress of the backup that is being created, if any. */
+    private volatile @Nullable TransferProgress transfer;
 
     private volatile boolean verifyRequested;
 
@@ -533,9 +537,12 @@ public final class Backups implements AutoCloseable {
             // After data loss, an old backup may be the only copy of the lost writes.
             boolean deleteExpired = loss.equals(DataLoss.NONE);
             // An empty name selects the local member.
-            backup = files.create(memberFinder.find(""), localNode.member(), deleteExpired);
+            backup = files.create(
+                    memberFinder.find(""), localNode.member(), deleteExpired, progress -> transfer = progress);
         } catch (EtcdException e) {
             throw new SnapshotException(e.getMessage(), e);
+        } finally {
+            transfer = null;
         }
         Duration duration = Duration.ofNanos(time.nanos() - startNanos);
         log.info(
@@ -721,8 +728,20 @@ public final class Backups implements AutoCloseable {
                                 backup.bytes(),
                                 backup.corrupt()))
                         .toList(),
-                task,
+                taskWithProgress(),
                 describeErrors().orElse(null));
+    }
+
+    private @Nullable BackupTask taskWithProgress() {
+        BackupTask current = task;
+        TransferProgress progress = transfer;
+        if (current == null || current.state() != OperationState.RUNNING || progress == null) {
+            return current;
+        }
+        String message = progress.bytes() < progress.totalBytes()
+                ? "Received " + progress.describe() + "."
+                : "Verifying the new backup.";
+        return new BackupTask(current.id(), current.state(), message);
     }
 
     /** Returns the problems with creating or copying backups on this node, or empty if there are none. */

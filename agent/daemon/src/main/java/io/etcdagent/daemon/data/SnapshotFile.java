@@ -9,6 +9,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.BoltFile;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
+import io.etcdagent.protocol.TransferProgress;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -21,6 +22,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
 
 /**
  * Saves a member's snapshot to a file. The data is written to a {@code .part} file, which is renamed once it is
@@ -65,11 +67,13 @@ public final class SnapshotFile {
      * @param onProgress called whenever data arrives
      * @throws SnapshotException if the snapshot fails or is invalid, in which case no file is created
      */
-    public VerifiedSnapshot take(EtcdConnection member, Runnable onProgress) throws SnapshotException {
+    public VerifiedSnapshot take(EtcdConnection member, Consumer<TransferProgress> onProgress)
+            throws SnapshotException {
         return take(member, SNAPSHOT_TIMEOUT, IDLE_TIMEOUT, onProgress);
     }
 
-    VerifiedSnapshot take(EtcdConnection member, Duration timeout, Duration idleTimeout, Runnable onProgress)
+    VerifiedSnapshot take(
+            EtcdConnection member, Duration timeout, Duration idleTimeout, Consumer<TransferProgress> onProgress)
             throws SnapshotException {
         if (Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
             throw new SnapshotException("cannot save the snapshot: " + path + " already exists");
@@ -99,7 +103,11 @@ public final class SnapshotFile {
 
     /** Downloads and fsyncs the snapshot, and returns its SHA-256. */
     private String download(
-            EtcdConnection member, Path partFile, Duration timeout, Duration idleTimeout, Runnable onProgress)
+            EtcdConnection member,
+            Path partFile,
+            Duration timeout,
+            Duration idleTimeout,
+            Consumer<TransferProgress> onProgress)
             throws EtcdException, IOException, SnapshotException {
         try (FileChannel channel = FileChannel.open(
                 partFile,
@@ -135,12 +143,13 @@ public final class SnapshotFile {
     private final class Download implements SnapshotReceiver {
 
         private final WriteBehind writer;
-        private final Runnable onProgress;
+        private final Consumer<TransferProgress> onProgress;
         private SnapshotChecksum checksum = new SnapshotChecksum(0);
+        private final long startNanos = time.nanos();
         private long databaseBytes;
         private long receivedBytes;
 
-        Download(WriteBehind writer, Runnable onProgress) {
+        Download(WriteBehind writer, Consumer<TransferProgress> onProgress) {
             this.writer = writer;
             this.onProgress = onProgress;
         }
@@ -160,7 +169,10 @@ public final class SnapshotFile {
                         + " of " + databaseBytes + " bytes");
             }
             writer.write(chunk);
-            onProgress.run();
+            onProgress.accept(new TransferProgress(
+                    receivedBytes,
+                    databaseBytes + SnapshotChecksum.BYTES,
+                    Duration.ofNanos(time.nanos() - startNanos)));
         }
 
         private void checkFreeSpace() throws IOException {

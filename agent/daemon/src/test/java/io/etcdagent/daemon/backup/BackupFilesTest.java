@@ -105,7 +105,7 @@ class BackupFilesTest {
     }
 
     private Backup createBackup() throws SnapshotException {
-        return files.create(fakeMember(), memberId, true);
+        return files.create(fakeMember(), memberId, true, progress -> {});
     }
 
     private long countFiles() throws IOException {
@@ -196,7 +196,9 @@ class BackupFilesTest {
 
     @Test
     void create_unexpectedMember_fails() {
-        String message = assertThrows(SnapshotException.class, () -> files.create(fakeMember(), new MemberId(8), true))
+        String message = assertThrows(
+                        SnapshotException.class,
+                        () -> files.create(fakeMember(), new MemberId(8), true, progress -> {}))
                 .getMessage();
 
         assertEquals("Expected member 8 at http://127.0.0.1:2379, but found 7.", message);
@@ -224,7 +226,7 @@ class BackupFilesTest {
     @Test
     void create_deletionDisabled_keepsAllBackups() throws Exception {
         for (int day = 0; day < 5; day++) {
-            files.create(fakeMember(), MEMBER, false);
+            files.create(fakeMember(), MEMBER, false, progress -> {});
             now = now.plus(HOUR.multipliedBy(24));
         }
 

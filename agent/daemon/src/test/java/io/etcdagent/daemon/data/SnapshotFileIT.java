@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
+import io.etcdagent.protocol.TransferProgress;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
@@ -24,12 +25,12 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.MessageDigest;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
@@ -91,7 +92,7 @@ class SnapshotFileIT {
     }
 
     private VerifiedSnapshot take(EtcdConnection connection) throws SnapshotException {
-        return snapshotFile().take(connection, TIMEOUT, IDLE_TIMEOUT, () -> {});
+        return snapshotFile().take(connection, TIMEOUT, IDLE_TIMEOUT, progress -> {});
     }
 
     private void assertRejected(String expectedMessage, UnaryOperator<SnapshotReceiver> tamper) throws IOException {
@@ -103,14 +104,16 @@ class SnapshotFileIT {
 
     @Test
     void take_producesFileThatEtcdctlRestores() throws Exception {
-        AtomicInteger chunks = new AtomicInteger();
-        VerifiedSnapshot snapshot = snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, chunks::incrementAndGet);
+        List<TransferProgress> reports = new ArrayList<>();
+        VerifiedSnapshot snapshot = snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, reports::add);
 
         assertEquals(List.of("etcd.db"), fileNames());
         assertEquals(file(), snapshot.path());
         assertEquals(Files.size(file()), snapshot.bytes());
         assertEquals(32, snapshot.bytes() % 512);
-        assertTrue(chunks.get() > VALUES, chunks::toString);
+        assertTrue(reports.size() > VALUES, reports::toString);
+        assertEquals(snapshot.bytes(), reports.get(0).totalBytes());
+        assertEquals(snapshot.bytes(), reports.get(reports.size() - 1).bytes());
         assertEquals("rw-------", PosixFilePermissions.toString(Files.getPosixFilePermissions(file())));
         assertEquals(
                 snapshot.sha256(),
@@ -233,7 +236,7 @@ class SnapshotFileIT {
         try {
             SnapshotException failure = assertThrows(
                     SnapshotException.class,
-                    () -> snapshotFile().take(connection(), timeout, idleTimeout, () -> member.pause()));
+                    () -> snapshotFile().take(connection(), timeout, idleTimeout, progress -> member.pause()));
             assertTrue(failure.getMessage().contains(expectedMessage), failure.getMessage());
             assertEquals(List.of(), fileNames());
         } finally {
@@ -249,7 +252,7 @@ class SnapshotFileIT {
         String sentBytesMetric = "etcd_network_client_grpc_sent_bytes_total";
         double before = member.metric(sentBytesMetric, "");
         FutureTask<VerifiedSnapshot> task =
-                new FutureTask<>(() -> snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, () -> {
+                new FutureTask<>(() -> snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, progress -> {
                     started.countDown();
                     try {
                         release.await();

@@ -14,11 +14,15 @@ import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.TransferProgress;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -30,6 +34,7 @@ class BackupSimulationTest {
 
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
     private static final Duration INTERVAL = Duration.ofMinutes(3);
+    private static final TransferProgress PROGRESS = new TransferProgress(1 << 20, 4 << 20, Duration.ofSeconds(1));
 
     /** Covers the expiry of a dead agent's lease, plus the rank-based delay before another agent takes over. */
     private static final Duration TAKEOVER_TIMEOUT = Duration.ofMinutes(2);
@@ -82,11 +87,16 @@ class BackupSimulationTest {
         }
 
         @Override
-        public Backup create(EtcdConnection member, MemberId expectedId, boolean deleteExpired) {
+        public Backup create(
+                EtcdConnection member,
+                MemberId expectedId,
+                boolean deleteExpired,
+                Consumer<TransferProgress> onProgress) {
             assertFalse(diskFull);
             assertEquals(!cluster.rollbacksForged, deleteExpired);
             long startNanos = cluster.scheduler.nanos();
             backingUp = true;
+            onProgress.accept(PROGRESS);
             cluster.scheduler.sleep(
                     cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "take backup");
             backingUp = false;
@@ -194,6 +204,23 @@ class BackupSimulationTest {
             if (cluster.scheduler.random().nextBoolean()) {
                 cluster.activeHost().orElseThrow().crash();
             }
+        });
+    }
+
+    @Test
+    void submit_whileBackupRuns_reportsProgress() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            Host host = cluster.activeHost().orElseThrow();
+            Backups backups = Objects.requireNonNull(host.backups);
+            cluster.awaitBackupCount(1);
+
+            backups.submit(new BackupRequest(false));
+            cluster.awaitBackupStarted();
+
+            String message = Objects.requireNonNull(backups.view().task()).message();
+            assertTrue(message.contains(PROGRESS.describe()), message);
         });
     }
 

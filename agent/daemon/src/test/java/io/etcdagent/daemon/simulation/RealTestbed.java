@@ -133,7 +133,7 @@ final class RealTestbed implements Testbed, AutoCloseable {
     @Override
     public void restore(EtcdConnection source, NodeSettings target, long bump) throws SnapshotException {
         Path snapshot = new SnapshotFile(directory.resolve("snapshot.db"), new SystemTime())
-                .take(source, () -> {})
+                .take(source, progress -> {})
                 .path();
         List<String> command = new ArrayList<>(List.of(
                 EtcdBinaries.etcd().resolveSibling("etcdutl").toString(),

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.TransferProgress;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.DirectoryStream;
@@ -18,6 +19,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -181,7 +183,8 @@ public class MemberData {
      * @param name the file name without its extension
      * @param onProgress called whenever data is received
      */
-    public VerifiedSnapshot takeSnapshot(EtcdConnection member, String name, Time time, Runnable onProgress)
+    public VerifiedSnapshot takeSnapshot(
+            EtcdConnection member, String name, Time time, Consumer<TransferProgress> onProgress)
             throws SnapshotException {
         Path snapshots = stateDirectory.resolve("snapshots");
         try {

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
@@ -27,12 +28,12 @@ import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.datadir.wal.WalRecord;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.TransferProgress;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
@@ -69,7 +70,7 @@ final class MemberReplacement {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
-    private static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
+    static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
 
     /** How often the data of a new member that does not respond is checked. A check may read the whole WAL. */
     private static final Duration DATA_CHECK_INTERVAL = Duration.ofSeconds(15);
@@ -516,9 +517,15 @@ final class MemberReplacement {
             data.deleteStaging();
         }
         data.createStaging();
+        long expectedBytes = observer.observeCluster()
+                .statuses()
+                .filter(MemberStatus::isLeader)
+                .mapToLong(MemberStatus::dbSize)
+                .max()
+                .orElse(0);
         for (int attempt = 1; ; attempt++) {
             try (StagingEtcd.Instance instance = stagingEtcd.start(data.staging(), initialCluster)) {
-                if (awaitReady(instance)) {
+                if (awaitReady(instance, expectedBytes)) {
                     instance.requestStop();
                     poller().poll(run.time().after(STAGING_STOP_TIMEOUT), instance::isRunning, running -> !running);
                     return;
@@ -535,8 +542,9 @@ final class MemberReplacement {
     /**
      * Returns false if etcd exits first. There is no overall timeout, because the time depends on the database size.
      */
-    private boolean awaitReady(StagingEtcd.Instance instance)
+    private boolean awaitReady(StagingEtcd.Instance instance, long expectedBytes)
             throws RetryLaterException, IOException, InterruptedException {
+        long startNanos = run.time().nanos();
         long maxBytes = memberData.sizeBytes();
         Deadline nextProgressReport = run.time().after(PROGRESS_INTERVAL);
         Deadline deadline = newDeadline();
@@ -557,7 +565,9 @@ final class MemberReplacement {
                         instance);
             }
             if (nextProgressReport.isExpired()) {
-                run.reportProgress(FileSize.format(memberData.stagedDatabaseBytes()) + " staged");
+                Duration elapsed = Duration.ofNanos(run.time().nanos() - startNanos);
+                run.reportProgress("staged "
+                        + new TransferProgress(memberData.stagedDatabaseBytes(), expectedBytes, elapsed).describe());
                 nextProgressReport = run.time().after(PROGRESS_INTERVAL);
             }
             sleep(POLL_INTERVAL);

@@ -134,7 +134,7 @@ class MemberDataTest {
                                     connections.get(URI.create("http://127.0.0.1:1")),
                                     "current",
                                     new SystemTime(),
-                                    () -> {}));
+                                    progress -> {}));
         }
 
         assertEquals(Set.of("previous.db"), FileTree.of(snapshots).names());

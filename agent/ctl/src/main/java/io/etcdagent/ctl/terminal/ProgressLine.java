@@ -1,0 +1,37 @@
+package io.etcdagent.ctl.terminal;
+
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+
+/** A line on standard error that is updated in place, and erased when it is closed. Shown only on a terminal. */
+public final class ProgressLine implements AutoCloseable {
+
+    private static final String CLEAR_LINE = "\r\u001b[K";
+    private static final long UPDATE_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+
+    private final Terminal terminal;
+    private long lastUpdateNanos = System.nanoTime();
+    private boolean shown;
+
+    public ProgressLine(Terminal terminal) {
+        this.terminal = terminal;
+    }
+
+    /** Replaces the text, unless it was updated very recently. */
+    public void update(Supplier<String> text) {
+        if (terminal.tty() && System.nanoTime() - lastUpdateNanos > UPDATE_INTERVAL_NANOS) {
+            lastUpdateNanos = System.nanoTime();
+            shown = true;
+            terminal.err().print(CLEAR_LINE + Color.render(text.get(), false));
+            terminal.err().flush();
+        }
+    }
+
+    @Override
+    public void close() {
+        if (shown) {
+            terminal.err().print(CLEAR_LINE);
+            terminal.err().flush();
+        }
+    }
+}
