@@ -15,6 +15,7 @@ Builds the packages and runs these benchmarks with their default options. Each h
 As root on Debian, also runs these on three hosts with a real systemd:
   rollout.sh     rollout duration and write stalls, compared with a loop of systemctl and etcdctl; recovery duration
   footprint.sh   memory, CPU, time to READY, and package size
+  large.sh       backups, recoveries and checks of a 1 GiB database, compared with etcdctl and openssl
 A benchmark fails if writes are lost, but not if it misses a performance target.
 END
 }
@@ -31,6 +32,7 @@ bash "$here/control.sh"
 if can_create_hosts; then
     bash "$here/rollout.sh"
     bash "$here/footprint.sh"
+    bash "$here/large.sh"
 else
     log "skipping the host benchmarks, which require root on Debian"
 fi

@@ -6,6 +6,8 @@ here=$(dirname "$0")
 . "$here/../tests/hosts/lib.sh"
 # shellcheck source=packaging/benchmarks/statistics.sh
 . "$here/statistics.sh"
+# shellcheck source=packaging/benchmarks/variants.sh
+. "$here/variants.sh"
 
 usage() {
     cat <<'END'
@@ -26,21 +28,7 @@ The benchmark fails on lost writes, a failed recovery or a data mismatch, but no
 END
 }
 
-variant_rollout() { ctl host1 rolling-restart -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1; }
-
 variant_idle() { sleep "$last_rollout_seconds"; }
-
-variant_loop() {
-    local name
-    for name in "${cluster_hosts[@]}"; do
-        # shellcheck disable=SC2016 # expanded on the test host
-        on_host "$name" env ETCDCTL_API=3 sh -c 'systemctl stop etcd && systemctl start etcd || exit 1
-            until etcdctl --endpoints "https://$1:2379" --cacert "$3/ca.pem" --cert "$3/member-$2.pem" --key "$3/member-$2-key.pem" \
-                endpoint health; do :; done' sh "$(host_address "$name")" "$name" /etc/ssl/etcd/ssl >"$hosts_work/variant.out" 2>&1 || return 1
-    done
-}
-
-seconds_since() { awk -v from="$1" -v now="$EPOCHREALTIME" 'BEGIN { printf "%.2f", now - from }'; }
 
 # measure VARIANT: appends "SECONDS STALL-MS SECONDS-DOWN" to the variant's results.
 measure() {
@@ -68,15 +56,10 @@ measure_recovery() {
     ctl "$victim" recover -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1 || die "the recovery failed: $(cat "$hosts_work/variant.out")"
     duration=$(seconds_since "$start_time")
     { is_healthy_voter "$victim" && hashes_are_equal; } || die "$victim is unhealthy or has different data"
-    # Delete the old data, which would otherwise fill the host's tmpfs.
-    # shellcheck disable=SC2016 # expanded on the test host
-    on_host "$victim" sh -c 'rm -rf "$1"/member.removed-*; find /var/lib/etcd-agent -name "*.db" -delete' sh "$(data_directory)"
+    delete_old_data "$victim"
     printf '%s\n' "$duration" >>"$hosts_work/results-recover"
     printf '%-10s %7s s   %s\n' recover "$duration" "$victim"
 }
-
-# median_result VARIANT COLUMN: prints the median over all rounds.
-median_result() { awk -v column="$2" '{ print $column }' "$hosts_work/results-$1" | median; }
 
 print_summary() {
     local variant

@@ -4,6 +4,7 @@
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
 database_mib=500
+value_kib=1024
 
 # With etcd's default snapshot count, the leader sends its whole log.
 scenario_recover_with_large_database() {
@@ -26,14 +27,14 @@ has_sent_snapshot() { on_host "$1" journalctl -u etcd --no-pager -o cat | grep -
 
 has_large_database() { [ "$(status_field "$1" dbSize)" -ge $((database_mib << 20)) ]; }
 
-# Writes revisions of 1 MiB, unless a previous scenario has done so. One curl process is much faster than an etcdctl
+# Writes large revisions, unless a previous scenario has done so. One curl process is much faster than an etcdctl
 # process for each write.
 fill_database() {
     local leader
     leader=$(leader_host) || return 1
     ! has_large_database "$leader" || return 0
-    printf '{"key":"%s","value":"%s"}' "$(printf /large | base64)" "$(head -c $((1 << 20)) /dev/urandom | base64 -w 0)" >"$hosts_work/put.json"
+    printf '{"key":"%s","value":"%s"}' "$(printf /large | base64)" "$(head -c $((value_kib << 10)) /dev/urandom | base64 -w 0)" >"$hosts_work/put.json"
     run_on_bridge curl --silent --show-error --fail --fail-early --max-time 60 --data-binary "@$hosts_work/put.json" \
         --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" --key "$ca_directory/client-key.pem" \
-        "$(client_url "$leader")/v3/kv/put?[1-$database_mib]" >/dev/null && await_idle_cluster
+        "$(client_url "$leader")/v3/kv/put?[1-$((database_mib * 1024 / value_kib))]" >/dev/null && await_idle_cluster
 }
