@@ -217,6 +217,7 @@ public final class MemberStart {
             throws InterruptedException {
         long startNanos = time.nanos();
         while (true) {
+            long attemptNanos = time.nanos();
             beforeObservation.run();
             HealthObservation observation = observer.observe();
             List<GateView> failedGates = Gate.failed(gates.check(observation));
@@ -225,10 +226,12 @@ public final class MemberStart {
                 return failedGates;
             }
             listener.reportWaiting(failedGates);
-            // Sleep for a tenth of the elapsed time, so that a member that stays down causes little load.
-            Duration interval = Duration.ofNanos((time.nanos() - startNanos) / 10);
-            sleeper.await(
-                    Collections.min(List.of(MAX_POLL_INTERVAL, Collections.max(List.of(MIN_POLL_INTERVAL, interval)))));
+            // Poll at a tenth of the elapsed time, so that a member that stays down causes little load.
+            Duration tenth = Duration.ofNanos((time.nanos() - startNanos) / 10);
+            Duration interval =
+                    Collections.min(List.of(MAX_POLL_INTERVAL, Collections.max(List.of(MIN_POLL_INTERVAL, tenth))));
+            // The observation counts toward the interval. It blocks while etcd starts, and is outdated when it returns.
+            sleeper.await(Collections.max(List.of(Duration.ZERO, interval.minusNanos(time.nanos() - attemptNanos))));
         }
     }
 

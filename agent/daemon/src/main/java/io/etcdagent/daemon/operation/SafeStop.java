@@ -46,6 +46,9 @@ public final class SafeStop {
     /** How long the final gate check is valid. It can expire if the host is suspended. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
+    /** Short, because a gate may fail for a moment right after the previous member of a rollout has restarted. */
+    private static final Duration INITIAL_GATE_POLL_INTERVAL = Duration.ofMillis(30);
+
     private static final Duration GATE_POLL_INTERVAL = Duration.ofMillis(250);
     private static final Duration LEADER_POLL_INTERVAL = Duration.ofMillis(20);
     private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(10);
@@ -140,6 +143,7 @@ public final class SafeStop {
     public void awaitGates() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "checking the gates");
         List<GateView> results = run.poller(GATE_POLL_INTERVAL)
+                .withBackoffFrom(INITIAL_GATE_POLL_INTERVAL)
                 .poll(
                         run.time().after(run.gateTimeout()),
                         () -> gates.evaluateUnderLock(run, claim(), false),

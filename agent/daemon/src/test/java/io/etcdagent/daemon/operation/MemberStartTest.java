@@ -61,11 +61,30 @@ class MemberStartTest {
         assertTrue(now.get() < SETTLE_TIME.toNanos());
     }
 
+    @Test
+    void startAndAwaitHealthy_observationBlockedDuringStart_repeatsItWithoutDelay() throws Exception {
+        Duration startupTime = Duration.ofSeconds(2);
+        ClusterObserver observer = () -> {
+            if (now.compareAndSet(0, startupTime.toNanos())) {
+                return ClusterFixture.withLeader(3, 2).unreachable(1).observation();
+            }
+            return observe();
+        };
+
+        assertEquals(List.of(), awaitMember(observer, Duration.ZERO));
+
+        assertEquals(startupTime.toNanos(), now.get());
+    }
+
     /** Waits for the member and returns the gates that failed in the last observation. */
     private List<GateView> awaitMember() throws InterruptedException {
+        return awaitMember(this::observe, SETTLE_TIME);
+    }
+
+    private List<GateView> awaitMember(ClusterObserver observer, Duration settleTime) throws InterruptedException {
         TestEngine engine = EngineFixture.unreachable(connections, Duration.ofSeconds(1))
-                .newEngine(unit, this::observe, new InMemoryOperationStore(), time);
-        OperationRequest request = request(OperationKind.RECOVER).withSettleSeconds((double) SETTLE_TIME.toSeconds());
+                .newEngine(unit, observer, new InMemoryOperationStore(), time);
+        OperationRequest request = request(OperationKind.RECOVER).withSettleSeconds((double) settleTime.toSeconds());
         MemberStart start = engine.lifecycle().newStart(engine.newRun(newCheckpoint("op-1", request)));
         return start.startAndAwaitHealthy(time.after(MINUTE));
     }
