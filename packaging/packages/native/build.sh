@@ -60,6 +60,7 @@ compile() {
         fetch_builder
         builder_options >"$work/builder.options"
         build_jvm_stubs
+        test_crypto
         compile_java
         run_builder
         check_binary
@@ -143,7 +144,8 @@ build_jvm_stubs() {
         } >"$c_dir/include/${cpu%.*}cpufeatures.h"
     done
     cc -O2 -fPIC -I"$here/include" -I"$c_dir/include" -c "$here/image.c" -o "$c_dir/image.o"
-    ar rcs "$c_dir/liblibchelper.a" "$c_dir/image.o"
+    cc -O2 -fPIC -c "$here/crypto.c" -o "$c_dir/crypto.o"
+    ar rcs "$c_dir/liblibchelper.a" "$c_dir/image.o" "$c_dir/crypto.o"
     # The builder requires this archive. It is empty, because liblibchelper.a already defines the functions.
     ar rcs "$c_dir/libjvm.a"
     for library in "${jdk_libraries[@]}" "${builder_libraries[@]}"; do
@@ -152,12 +154,18 @@ build_jvm_stubs() {
     done
 }
 
+test_crypto() {
+    cc -shared "$work/c/crypto.o" -o "$work/c/libcrypto-test.so"
+    "$jdk/bin/java" --enable-native-access=ALL-UNNAMED --add-opens java.base/sun.security.provider=ALL-UNNAMED \
+        --add-opens java.base/com.sun.crypto.provider=ALL-UNNAMED "$here/CryptoTest.java" "$work/c/libcrypto-test.so"
+}
+
 compile_java() {
     # Ship Netty's native library next to the binary. From a jar, it would have to be extracted at every start.
     unzip -q -o -j "$jars"/netty-transport-native-epoll-*-linux-x86_64.jar 'META-INF/native/*.so' -d "$work/out"
     strip --strip-unneeded "$work"/out/libnetty*.so
     class_path=$(find "$jars" -name '*.jar' ! -name '*-linux-x86_64.jar' | sort | paste -sd:)
-    "$jdk/bin/javac" -d "$work/classes" -cp "$class_path:$modules" "$here/Program.java"
+    "$jdk/bin/javac" -d "$work/classes" -cp "$class_path:$modules" "$here/Program.java" "$here/Crypto.java"
     "$jdk/bin/javac" -d "$work/patch" --patch-module "org.graalvm.nativeimage.builder=$here" --module-path "$modules:$compiler" "$here/ProgressReporterCHelper.java"
 }
 

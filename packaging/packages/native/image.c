@@ -57,7 +57,7 @@ void *mremapP(void *old, size_t old_size, size_t new_size, int flags, void *addr
     return mremap(old, old_size, new_size, flags, address);
 }
 
-// AMD64LibCHelper: the binary targets baseline x86-64, so there are no features to detect.
+// AMD64LibCHelper: the binary targets baseline x86-64, so the runtime has no features to detect.
 void determineCPUFeatures(CPUFeatures *features) {
     features->fCX8 = features->fCMOV = features->fFXSR = features->fMMX = features->fSSE = features->fSSE2 = 1;
 }

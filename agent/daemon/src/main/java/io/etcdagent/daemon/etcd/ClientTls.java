@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.etcd;
 
 import io.etcdagent.daemon.tls.AgentPem;
-import io.etcdagent.daemon.tls.CipherOrder;
 import io.etcdagent.daemon.tls.FileReloader;
 import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
@@ -89,9 +88,9 @@ public final class ClientTls {
      *     certificate
      */
     public static SslContext createContext(TlsFiles files) throws TlsFilesException {
-        // The cipher order matters: Go's TLS server selects ChaCha20 if the client lists it before AES.
+        // The list prefers AES-GCM. On a processor without AES instructions, Go's TLS server selects ChaCha20 anyway.
         SslContextBuilder builder = GrpcSslContexts.configure(SslContextBuilder.forClient(), SslProvider.JDK)
-                .ciphers(CipherOrder.fastestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
+                .ciphers(Http2SecurityUtil.CIPHERS, SupportedCipherSuiteFilter.INSTANCE)
                 .trustManager(AgentPem.of(files.ca()).trustManager());
         if (files.cert().isPresent() && files.key().isPresent()) {
             builder.keyManager(KeyManagers.read(

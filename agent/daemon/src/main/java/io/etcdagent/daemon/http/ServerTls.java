@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.http;
 
 import io.etcdagent.daemon.tls.AgentPem;
-import io.etcdagent.daemon.tls.CipherOrder;
 import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import io.netty.handler.codec.http2.Http2SecurityUtil;
@@ -54,7 +53,7 @@ record ServerTls(SslContext context, X509TrustManager trustManager) {
                     .clientAuth(ClientAuth.REQUIRE)
                     .protocols(PROTOCOLS)
                     // The HTTP/2 list contains exactly the AEAD ciphers with ECDHE.
-                    .ciphers(CipherOrder.fastestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
+                    .ciphers(Http2SecurityUtil.CIPHERS, SupportedCipherSuiteFilter.INSTANCE)
                     .sessionCacheSize(SESSION_CACHE_SIZE)
                     .sessionTimeout(SESSION_TIMEOUT_SECONDS)
                     .build();

@@ -126,10 +126,10 @@ class TlsProtocolsTest {
     }
 
     @Test
-    void cipherOrder_prefersFastest() throws Exception {
-        String output = probe("-tls1_2", "-cipher", "ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305");
+    void cipherOrder_prefersAes() throws Exception {
+        String output = probe("-tls1_2", "-cipher", "ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-ECDSA-AES256-GCM-SHA384");
 
-        assertTrue(output.contains("Cipher is ECDHE-ECDSA-CHACHA20-POLY1305"), output);
+        assertTrue(output.contains("Cipher is ECDHE-ECDSA-AES256-GCM-SHA384"), output);
     }
 
     @Test
