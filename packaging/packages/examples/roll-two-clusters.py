@@ -106,8 +106,7 @@ class Cluster:
         logged = set()
         while rollout["state"] == "running":
             self.wait_before_retry()
-            rollouts = self.call("GET", "/v1/rollouts")["rollouts"]
-            rollout = next((entry for entry in rollouts if entry["id"] == rollout["id"]), rollout)
+            rollout = self.call("GET", "/v1/rollouts/" + rollout["id"])
             for member in rollout["members"]:
                 progress = "%s: %s (phase %s)" % (member["name"], member["state"], member.get("phase"))
                 if member["state"] == "running" and progress not in logged:

@@ -553,6 +553,40 @@ paths:
               schema: { $ref: "#/components/schemas/RolloutView" }
         default: { $ref: "#/components/responses/Problem" }
 
+  /v1/rollouts/{id}:
+    parameters:
+      - $ref: "#/components/parameters/RolloutId"
+    get:
+      operationId: rolloutById
+      x-role: observe
+      summary: Get one of the last 10 rollouts
+      description: Any agent of the cluster can answer this request. Requires a quorum.
+      responses:
+        "200":
+          description: The current state of the rollout.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/RolloutView" }
+        default: { $ref: "#/components/responses/Problem" }
+
+  /v1/rollouts/{id}/events:
+    parameters:
+      - $ref: "#/components/parameters/RolloutId"
+    get:
+      operationId: rolloutEventsById
+      x-role: observe
+      summary: Stream the state of a rollout until it finishes or is paused
+      description: |
+        Works like /v1/rollouts/current/events, but never sends the state of another rollout. If the last state is still
+        running, repeat the request.
+      responses:
+        "200":
+          description: The stream.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/RolloutView" }
+        default: { $ref: "#/components/responses/Problem" }
+
   /v1/backups:
     get:
       operationId: backups
@@ -797,6 +831,12 @@ components:
       required: true
       schema: { type: string }
       example: 5f3a
+    RolloutId:
+      name: id
+      in: path
+      required: true
+      schema: { type: string }
+      example: r1
     IdempotencyKey:
       name: Idempotency-Key
       in: header

@@ -48,7 +48,7 @@ public record Problem(
 
         public static ConflictView of(RolloutView rollout) {
             return new ConflictView(
-                    rollout.id(), rollout.kind().wireName(), rollout.state().wireName(), Routes.ROLLOUT);
+                    rollout.id(), rollout.kind().wireName(), rollout.state().wireName(), Routes.rollout(rollout.id()));
         }
     }
 }

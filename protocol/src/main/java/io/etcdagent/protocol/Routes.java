@@ -66,6 +66,11 @@ public final class Routes {
         return operation(id) + EVENTS;
     }
 
+    /** Returns the path of a rollout, which keeps referring to it after another rollout has started. */
+    public static String rollout(String id) {
+        return ROLLOUTS + '/' + percentEncode(id.getBytes(StandardCharsets.UTF_8));
+    }
+
     /** Returns the path of a key, which may contain arbitrary bytes. */
     public static String key(byte[] key) {
         return KEYS + '/' + percentEncode(key);

@@ -134,6 +134,9 @@ public record AgentApi(
         /** Returns the active rollout, or the most recent one. */
         RolloutView rollout() throws ApiException;
 
+        /** Returns one of the last ten rollouts. */
+        RolloutView rollout(String id) throws ApiException;
+
         /**
          * Pauses, resumes or aborts the current rollout.
          *
@@ -148,6 +151,9 @@ public record AgentApi(
          * @return an action that unsubscribes
          */
         Runnable followRollout(Subscriber<? super RolloutView> subscriber) throws ApiException;
+
+        /** Like {@link #followRollout(Subscriber)}, but sends only the states of the rollout with the given ID. */
+        Runnable followRollout(String id, Subscriber<? super RolloutView> subscriber) throws ApiException;
     }
 
     /** Accesses the coordination state in etcd. Requires a quorum. */

@@ -53,6 +53,7 @@ public final class AgentRoutes {
 
     private static final String OPERATION = Routes.OPERATIONS + "/{id}";
 
+    private static final String ROLLOUT_BY_ID = Routes.ROLLOUTS + "/{id}";
     private static final int DEFAULT_DEPTH = 2;
     private static final int MAX_DEPTH = 32;
 
@@ -106,6 +107,9 @@ public final class AgentRoutes {
                 events(
                         Routes.ROLLOUT_EVENTS,
                         request -> new Response.Events<RolloutView>(agent.rollouts()::followRollout)),
+                // The first match wins, so these must follow the routes of the current rollout.
+                get(ROLLOUT_BY_ID, request -> agent.rollouts().rollout(request.pathVariable("id"))),
+                events(ROLLOUT_BY_ID + Routes.EVENTS, this::rolloutEvents),
                 get(Routes.BACKUPS, request -> agent.backups().get()),
                 new Route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
                 text("/openapi.yaml", YAML, request -> openApi()),
@@ -219,7 +223,12 @@ public final class AgentRoutes {
         RolloutRequest body = RequestParser.parseRollout(request);
         RolloutView rollout =
                 agent.rollouts().startRollout(body, RequestParser.parseIdempotencyKey(request, body), request.caller());
-        return document(202, rollout).withHeader("Location", Routes.ROLLOUT);
+        return document(202, rollout).withHeader("Location", Routes.rollout(rollout.id()));
+    }
+
+    private Response rolloutEvents(Request request) {
+        String id = request.pathVariable("id");
+        return new Response.Events<RolloutView>(subscriber -> agent.rollouts().followRollout(id, subscriber));
     }
 
     private Response startBackup(Request request) throws ApiException {

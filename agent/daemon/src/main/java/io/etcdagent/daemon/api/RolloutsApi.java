@@ -15,6 +15,7 @@ import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutsView;
+import io.etcdagent.protocol.Routes;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -77,6 +78,17 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         }
     }
 
+    @Override
+    public RolloutView rollout(String id) throws ApiException {
+        try {
+            return rollouts.read(id)
+                    .orElseThrow(() -> ProblemType.NOT_FOUND.toException(
+                            "Unknown rollout. To list the recent rollouts, use GET " + Routes.ROLLOUTS + "."));
+        } catch (CoordinationException e) {
+            throw toApiException(e);
+        }
+    }
+
     /** Maps a rollout in an unsupported format to a conflict, and any other failure to a missing quorum. */
     private static ApiException toApiException(CoordinationException failure) {
         return failure instanceof CoordinationException.UnsupportedFormatException
@@ -94,6 +106,13 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         RolloutSubscription subscription = new RolloutSubscription(current.id(), subscriber);
         subscription.send(current);
         return rollouts.subscribe(subscription::send);
+    }
+
+    @Override
+    public Runnable followRollout(String id, Subscriber<? super RolloutView> subscriber) throws ApiException {
+        RolloutSubscription subscription = new RolloutSubscription(id, subscriber);
+        subscription.send(rollout(id));
+        return rollouts.subscribe(subscription::sendUnlessReplaced);
     }
 
     /** A client's subscription to one rollout. */
@@ -114,12 +133,23 @@ public final class RolloutsApi implements AgentApi.Rollouts {
          * replaced. Skips outdated updates, which the agent may have read before the subscription started.
          */
         void send(RolloutView rollout) {
+            update(rollout, true);
+        }
+
+        /** Like {@link #send}, but completes the stream without sending a rollout that has replaced this one. */
+        void sendUnlessReplaced(RolloutView rollout) {
+            update(rollout, rollout.id().equals(id));
+        }
+
+        private void update(RolloutView rollout, boolean shouldSend) {
             if (ended || rollout.revision() < lastRevision) {
                 return;
             }
             lastRevision = rollout.revision();
             ended = !rollout.id().equals(id) || rollout.isIdle();
-            subscriber.onNext(rollout);
+            if (shouldSend) {
+                subscriber.onNext(rollout);
+            }
             if (ended) {
                 subscriber.onComplete();
             }

@@ -90,6 +90,15 @@ public final class RolloutStore {
         });
     }
 
+    /** Returns the rollout with the given ID, or empty if it is not among the recent ones. */
+    Optional<Rollout> find(String id) throws CoordinationException {
+        if (!FieldRules.isId(id) || keys.rollout(id).equals(keys.currentRollout())) {
+            return Optional.empty();
+        }
+        return CoordinationException.wrap(
+                "Cannot read the rollout", () -> parse(etcd.get(keys.rollout(id), callTimeout)));
+    }
+
     private Optional<Rollout> parse(Optional<KeyValue> stored) throws CoordinationException {
         if (stored.isEmpty()) {
             return Optional.empty();

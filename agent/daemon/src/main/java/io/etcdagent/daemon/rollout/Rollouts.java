@@ -256,9 +256,18 @@ public final class Rollouts implements AutoCloseable {
 
     /** Reads the latest rollout of this cluster from etcd. */
     public Optional<RolloutView> read() throws CoordinationException {
+        return toLocalView(store.current());
+    }
+
+    /** Reads one of this cluster's recent rollouts from etcd. */
+    public Optional<RolloutView> read(String id) throws CoordinationException {
+        return toLocalView(store.find(id));
+    }
+
+    /** Omits a rollout that was restored from another cluster's backup, because its state will never change. */
+    private Optional<RolloutView> toLocalView(Optional<Rollout> stored) {
         Optional<LocalNode> local = node.get();
-        return store.current()
-                .filter(rollout ->
+        return stored.filter(rollout ->
                         local.isEmpty() || rollout.belongsTo(local.get().cluster()))
                 .map(rollout -> toView(rollout, store.leader()));
     }

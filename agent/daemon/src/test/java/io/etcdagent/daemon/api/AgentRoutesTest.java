@@ -20,6 +20,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
@@ -127,6 +128,16 @@ class AgentRoutesTest {
         Problem problem = assertProblem(response, ProblemType.REFUSED_BY_GATE);
         assertEquals(409, response.status());
         assertEquals(List.of(Samples.FAILED_GATE), problem.gates());
+    }
+
+    @Test
+    void startRollout_locationRefersToThatRollout() throws Exception {
+        String location =
+                server.curl(HOST + "/v1/rollouts", "-H", JSON, "-d", "{}").header("location");
+
+        assertEquals("/v1/rollouts/r1", location);
+        assertEquals(api.rollout("r1"), read(server.curl(HOST + location), RolloutView.class));
+        assertEquals(api.rollout(), read(server.curl(HOST + "/v1/rollouts/current"), RolloutView.class));
     }
 
     @Test

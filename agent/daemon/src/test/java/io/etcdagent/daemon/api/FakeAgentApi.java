@@ -229,6 +229,11 @@ public final class FakeAgentApi
     }
 
     @Override
+    public RolloutView rollout(String id) {
+        return Samples.rollout(id, RolloutState.SUCCEEDED, 0);
+    }
+
+    @Override
     public void execute(Query query, Output output) throws ApiException, ClientDisconnectedException {
         queries.add(query);
         onQuery.run(output);
@@ -250,5 +255,10 @@ public final class FakeAgentApi
         CountDownLatch closed = new CountDownLatch(1);
         rolloutSubscriptions.add(new Subscription<>(subscriber, closed));
         return closed::countDown;
+    }
+
+    @Override
+    public Runnable followRollout(String id, Response.Subscriber<? super RolloutView> subscriber) {
+        return followRollout(subscriber);
     }
 }
