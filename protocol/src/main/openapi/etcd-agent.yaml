@@ -24,7 +24,7 @@ info:
     cluster. Reusing a key with a different request fails with idempotency-key-reused (422) and has no effect. Keys are
     retained for the last 50 operations per node and the last 10 rollouts per cluster. A refused request starts nothing
     and is evaluated again on retry. DELETE, unlock, pause, resume and abort identify their target or set a state, so
-    they ignore the key.
+    they ignore the key. A dry run also ignores it, so the real request can use the same key.
 
     Streams are newline-delimited JSON (application/x-ndjson). An empty line is sent as a heartbeat after 15 seconds of
     inactivity. Each event contains the complete state, so an interrupted event stream can be requested again (for a
@@ -349,7 +349,9 @@ paths:
               clearAlarm: { value: { kind: clear-alarm, keepRevisions: 1000 } }
       responses:
         "202":
-          description: The operation has started. Append /events to the Location to follow it.
+          description: |
+            The operation has started. Poll the Location, or append /events to follow it. To get the result of a dry
+            run, which has no Location, poll /v1/operations/{id} with the `id` in the body.
           headers:
             Location: { $ref: "#/components/headers/Location" }
           content:
@@ -443,7 +445,7 @@ paths:
               dryRun: { value: { dryRun: true } }
       responses:
         "202":
-          description: The rollout has started or, for a dry run, has been planned.
+          description: The rollout has started. For a dry run, the body is the plan, which is not stored.
           headers:
             Location: { $ref: "#/components/headers/Location" }
           content:
@@ -849,7 +851,7 @@ components:
 
   headers:
     Location:
-      description: The path of the created resource.
+      description: The path of the created resource. Absent for a dry run.
       schema: { type: string, format: uri-reference }
 
   responses:

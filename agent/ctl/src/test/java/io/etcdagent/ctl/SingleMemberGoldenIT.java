@@ -203,14 +203,14 @@ final class SingleMemberGoldenIT {
             curl(cluster, localTarget + "/v1/health -X DELETE");
             curl(cluster, localTarget + "/v1/operations -d kind=restart");
             curl(cluster, postJson + "-d @" + largeBody);
-            String dryRun = postJson + "-H 'Idempotency-Key: k1' -d '{\"kind\":\"%s\",\"dryRun\":true}'";
-            curl(dryRun.formatted("restart"));
+            String withKey = postJson + "-H 'Idempotency-Key: k1' -d '{\"kind\":\"%s\",\"allowOutage\":true}'";
+            curl(withKey.formatted("defragment"));
             Await.until(
-                    "the dry run has finished",
+                    "the defragmentation has finished",
                     TIMEOUT,
                     () -> node.agent().client().operations().operations().get(0).state() != OperationState.RUNNING);
-            cluster.comment("The key k1 was already used for a restart.");
-            curl(cluster, dryRun.formatted("stop"));
+            cluster.comment("The key k1 was already used for a defragmentation.");
+            curl(cluster, withKey.formatted("stop"));
             curl(cluster, "http://" + addresses.address(1) + ":2391/metrics -H 'Host: example.com'");
 
             node.agent().terminate();

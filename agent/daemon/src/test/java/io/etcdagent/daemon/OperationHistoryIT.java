@@ -55,8 +55,9 @@ final class OperationHistoryIT {
     @Test
     void agentRestart_leavesEtcdRunningAndKeepsIdempotencyKeys() throws Exception {
         long etcdPid = agent.etcd().orElseThrow().pid();
-        String firstId =
-                agent.client().startOperation(dryRun("once"), idempotencyKey).id();
+        String firstId = agent.client()
+                .startOperation(defragment("once"), idempotencyKey)
+                .id();
         List<OperationEvent> events = agent.follow(firstId);
 
         agent.terminate();
@@ -69,15 +70,22 @@ final class OperationHistoryIT {
                 agent.awaitResult(agent.submit(dryRun("after restart"))).state());
         assertEquals(
                 firstId,
-                agent.client().startOperation(dryRun("once"), idempotencyKey).id());
+                agent.client()
+                        .startOperation(defragment("once"), idempotencyKey)
+                        .id());
         assertEquals(events, agent.follow(firstId));
         AgentProblemException reuseError = assertThrows(
-                AgentProblemException.class, () -> agent.client().startOperation(dryRun("twice"), idempotencyKey));
+                AgentProblemException.class, () -> agent.client().startOperation(defragment("twice"), idempotencyKey));
         assertEquals(AgentProblemException.Kind.IDEMPOTENCY_KEY_REUSED, reuseError.kind());
         assertEquals(
-                Optional.of(new ConflictView(firstId, "restart", "succeeded", "/v1/operations/" + firstId)),
+                Optional.of(new ConflictView(firstId, "defragment", "succeeded", "/v1/operations/" + firstId)),
                 reuseError.conflict());
         assertEquals(etcdPid, agent.etcd().orElseThrow().pid());
+    }
+
+    /** Returns a request that leaves etcd running and, unlike a dry run, uses its idempotency key. */
+    private static OperationRequest defragment(String reason) {
+        return OperationRequest.of(OperationKind.DEFRAGMENT).withReason(reason).withSettleSeconds(0.2);
     }
 
     private static OperationRequest dryRun(String reason) {

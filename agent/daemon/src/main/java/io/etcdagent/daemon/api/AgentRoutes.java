@@ -15,6 +15,7 @@ import io.etcdagent.daemon.http.Role;
 import io.etcdagent.daemon.http.Router.Endpoint;
 import io.etcdagent.daemon.http.Router.Method;
 import io.etcdagent.daemon.http.Router.Route;
+import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
@@ -36,6 +37,7 @@ import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -209,8 +211,20 @@ public final class AgentRoutes {
     private Response startOperation(Request request) throws ApiException {
         OperationRequest body = RequestParser.parseOperation(request);
         OperationView operation =
-                agent.operations().start(body, RequestParser.parseIdempotencyKey(request, body), request.caller());
-        return document(202, operation).withHeader("Location", Routes.operation(operation.id()));
+                agent.operations().start(body, idempotencyKey(request, body, body.dryRun()), request.caller());
+        return accepted(operation, Routes.operation(operation.id()), body.dryRun());
+    }
+
+    /** A dry run ignores its key, so that a client can send the same key with the real request. */
+    private static Optional<IdempotencyKey> idempotencyKey(Request request, Record body, boolean dryRun)
+            throws ApiException {
+        return RequestParser.parseIdempotencyKey(request, body).filter(key -> !dryRun);
+    }
+
+    /** A dry run has no Location, so that a client cannot mistake it for a change that has started. */
+    private static Response accepted(Record resource, String location, boolean dryRun) {
+        Response.Document response = document(202, resource);
+        return dryRun ? response : response.withHeader("Location", location);
     }
 
     private Response operationEvents(Request request) {
@@ -222,8 +236,8 @@ public final class AgentRoutes {
     private Response startRollout(Request request) throws ApiException {
         RolloutRequest body = RequestParser.parseRollout(request);
         RolloutView rollout =
-                agent.rollouts().startRollout(body, RequestParser.parseIdempotencyKey(request, body), request.caller());
-        return document(202, rollout).withHeader("Location", Routes.rollout(rollout.id()));
+                agent.rollouts().startRollout(body, idempotencyKey(request, body, body.dryRun()), request.caller());
+        return accepted(rollout, Routes.rollout(rollout.id()), body.dryRun());
     }
 
     private Response rolloutEvents(Request request) {

@@ -157,6 +157,18 @@ class AgentRoutesTest {
     }
 
     @Test
+    void startOperation_dryRun_hasNoLocationAndIgnoresKey() throws Exception {
+        String body = "{\"kind\":\"restart\",\"dryRun\":true}";
+
+        Curl.Result response =
+                server.curl(HOST + "/v1/operations", "-H", JSON, "-H", "Idempotency-Key: k-1", "-d", body);
+
+        assertEquals(202, response.status());
+        assertEquals("", response.header("location"));
+        assertEquals(Optional.empty(), api.startCalls.remove().key());
+    }
+
+    @Test
     void idempotencyKey_withSpace_isRejected() throws Exception {
         String[] restart = {HOST + "/v1/operations", "-H", JSON, "-d", "{\"kind\":\"restart\"}"};
         assertProblem(server.curl(append(restart, "-H", "Idempotency-Key: a b")), ProblemType.BAD_REQUEST);

@@ -96,7 +96,7 @@ class OpenApiExamplesTest {
             for (OpenApiSpec.Example example : spec.examples(route)) {
                 Curl.Result response = send(example);
                 assertTrue(spec.hasDocumentedStatus(route, response), () -> example + " returned " + response);
-                spec.assertMatches(route, response);
+                spec.assertMatches(route, example, response);
                 sent++;
             }
         }

@@ -33,7 +33,7 @@ final class OpenApiIT {
             OpenApiSpec.Example example = spec.examples(route).get(0);
             String target = example.target().replace("/5f3a", "/" + id);
             Curl.Result response = Curl.run(agent.socket(), "http://localhost" + target);
-            spec.assertMatches(route, response);
+            spec.assertMatches(route, example, response);
             assertTrue(response.status() < 500 || route.contains("health"), () -> route + " " + response);
             requests++;
         }

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.api;
 
-import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.http.Curl;
@@ -33,7 +33,12 @@ public final class OpenApiSpec {
      * @param headers the headers as {@code NAME: VALUE}
      * @param body the JSON body, or an empty string
      */
-    public record Example(String method, String target, List<String> headers, String body) {}
+    public record Example(String method, String target, List<String> headers, String body) {
+
+        boolean isDryRun() {
+            return body.contains("\"dryRun\":true");
+        }
+    }
 
     /** Returns all operations, keyed by method and path. */
     Map<String, Node> operations() {
@@ -133,7 +138,7 @@ public final class OpenApiSpec {
      * Asserts that the status, media type and body of a response match the specification. The body is parsed into the
      * protocol record, which {@link OpenApiTest} compares with the schema.
      */
-    void assertMatches(String route, Curl.Result actual) {
+    void assertMatches(String route, Example request, Curl.Result actual) {
         Node responses = operation(route).get("responses");
         String status = Integer.toString(actual.status());
         Node response =
@@ -145,9 +150,10 @@ public final class OpenApiSpec {
         if (response.has("headers")) {
             response.get("headers")
                     .keys()
-                    .forEach(name -> assertFalse(
+                    .forEach(name -> assertEquals(
+                            request.isDryRun() && name.equals("Location"),
                             actual.header(name.toLowerCase(Locale.ROOT)).isEmpty(),
-                            () -> route + " response lacks header " + name));
+                            () -> "whether the response to " + request + " lacks the header " + name));
         }
         if (type.endsWith("json")) {
             String schema =
