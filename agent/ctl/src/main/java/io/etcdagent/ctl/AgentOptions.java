@@ -13,12 +13,24 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
+import java.util.Map;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ScopeType;
 
-/** The options that select the agent. The default is the local agent. */
+/** The options and environment variables that select the agent. The default is the local agent. */
 final class AgentOptions {
+
+    static final String SOCKET_VARIABLE = "ETCD_AGENT_SOCKET";
+
+    // These have their own prefix, because the agent reads its certificates for etcd from ETCD_AGENT_CERT and so on.
+    private static final String HOST_VARIABLE = "ETCD_AGENTCTL_HOST";
+    private static final String CERT_VARIABLE = "ETCD_AGENTCTL_CERT";
+    private static final String KEY_VARIABLE = "ETCD_AGENTCTL_KEY";
+    private static final String CACERT_VARIABLE = "ETCD_AGENTCTL_CACERT";
+
+    private static final Path DEFAULT_SOCKET = Path.of("/run/etcd-agent/agent.sock");
 
     @Option(
             names = "--socket",
@@ -31,49 +43,83 @@ final class AgentOptions {
             names = "--host",
             scope = ScopeType.INHERIT,
             paramLabel = "HOST[:PORT]",
-            description = "Connect to a remote agent (default port: 2390)")
+            description = "Remote agent; default port 2390 (" + HOST_VARIABLE + ")")
     private @Nullable String host;
 
     @Option(
             names = "--cert",
             scope = ScopeType.INHERIT,
             paramLabel = "FILE",
-            description = "With --host: client certificate")
-    private @Nullable Path cert;
+            description = "Client certificate (" + CERT_VARIABLE + ")")
+    private @Nullable String cert;
 
     @Option(
             names = "--key",
             scope = ScopeType.INHERIT,
             paramLabel = "FILE",
-            description = "With --host: client private key")
-    private @Nullable Path key;
+            description = "Client private key (" + KEY_VARIABLE + ")")
+    private @Nullable String key;
 
     @Option(
             names = "--cacert",
             scope = ScopeType.INHERIT,
             paramLabel = "FILE",
-            description = "With --host: CA that signed the agent's certificate")
-    private @Nullable Path cacert;
+            description = "CA of the agent's certificate (" + CACERT_VARIABLE + ")")
+    private @Nullable String cacert;
 
-    /** Returns the transport to the selected agent, without connecting. */
-    Transport transport(Path defaultSocket) throws CommandException {
-        if (host == null && cert == null && key == null && cacert == null) {
-            return new UnixSocketTransport(socket == null ? defaultSocket : socket);
+    private final Map<String, String> environment;
+
+    AgentOptions(Map<String, String> environment) {
+        this.environment = environment;
+    }
+
+    /** Returns the socket of the agent on this host, regardless of the options. */
+    Path defaultSocket() {
+        return variable(SOCKET_VARIABLE).map(Path::of).orElse(DEFAULT_SOCKET);
+    }
+
+    /**
+     * Returns the transport to the selected agent, without connecting. An option takes precedence over its variable,
+     * and {@code --socket} takes precedence over all variables.
+     */
+    Transport transport() throws CommandException {
+        boolean hasRemoteOption = host != null || cert != null || key != null || cacert != null;
+        if (socket != null) {
+            if (hasRemoteOption) {
+                throw usage("To reach a remote agent, use --host, --cert, --key and --cacert without --socket.");
+            }
+            return new UnixSocketTransport(socket);
         }
-        if (host == null || cert == null || key == null || cacert == null || socket != null) {
-            throw usage("To reach a remote agent, use --host, --cert, --key and --cacert together, without --socket.");
+        if (!hasRemoteOption && variable(HOST_VARIABLE).isEmpty()) {
+            return new UnixSocketTransport(defaultSocket());
         }
+        String address = require(host, "--host", HOST_VARIABLE);
+        Path certFile = Path.of(require(cert, "--cert", CERT_VARIABLE));
+        Path keyFile = Path.of(require(key, "--key", KEY_VARIABLE));
+        Path caFile = Path.of(require(cacert, "--cacert", CACERT_VARIABLE));
         try {
-            Transport transport = new TlsTransport(AgentAddress.parse(host), cert, key, cacert);
-            requireNotWorldReadable(key);
+            Transport transport = new TlsTransport(AgentAddress.parse(address), certFile, keyFile, caFile);
+            requireNotWorldReadable(keyFile);
             return transport;
         } catch (TlsFilesException | IllegalArgumentException e) {
             throw new CommandException(ExitCode.USAGE, Notice.of(String.valueOf(e.getMessage())), e);
         }
     }
 
+    private String require(@Nullable String value, String option, String variable) throws CommandException {
+        return Optional.ofNullable(value)
+                .or(() -> variable(variable))
+                .orElseThrow(() -> usage("To reach a remote agent, add " + option + " or set " + variable + "."));
+    }
+
+    /** Returns the value of an environment variable. An empty value counts as unset. */
+    private Optional<String> variable(String name) {
+        return Optional.ofNullable(environment.get(name)).filter(value -> !value.isEmpty());
+    }
+
     /**
      * Rejects {@code --host} for commands that read local files, whose output could be mistaken for the remote host's.
+     * The variable is ignored, so that a controller can inspect a snapshot that it has downloaded.
      */
     void requireLocalHost() throws CommandException {
         if (host != null) {

@@ -17,6 +17,7 @@ import java.time.Instant;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -51,7 +52,7 @@ final class EtcdAgentCtl {
     private static final long FLUSH_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
     @Mixin
-    final AgentOptions agentOptions = new AgentOptions();
+    final AgentOptions agentOptions;
 
     @Option(
             names = {"-o", "--output"},
@@ -70,7 +71,6 @@ final class EtcdAgentCtl {
     private Duration timeout = Duration.ofSeconds(10);
 
     private final Terminal terminal;
-    private final Path defaultSocket;
     private final InstantSource clock;
 
     /** Created lazily, because help and the commands that read files need no agent. */
@@ -80,9 +80,9 @@ final class EtcdAgentCtl {
 
     private long lastFlushNanos = System.nanoTime();
 
-    EtcdAgentCtl(Terminal terminal, Path defaultSocket, InstantSource clock) {
+    EtcdAgentCtl(Terminal terminal, Map<String, String> environment, InstantSource clock) {
         this.terminal = terminal;
-        this.defaultSocket = defaultSocket;
+        this.agentOptions = new AgentOptions(environment);
         this.clock = clock;
     }
 
@@ -112,14 +112,14 @@ final class EtcdAgentCtl {
     /** Returns the client for the agent that the options select. */
     AgentClient agent() throws CommandException {
         if (agent == null) {
-            agent = new AgentClient(agentOptions.transport(defaultSocket), timeout);
+            agent = new AgentClient(agentOptions.transport(), timeout);
         }
         return agent;
     }
 
     /** Returns etcd's user, which owns the socket's directory, unless that is root or the current user. */
     Optional<UserPrincipal> findOtherEtcdUser() throws IOException {
-        Path directory = defaultSocket.resolveSibling(".");
+        Path directory = agentOptions.defaultSocket().resolveSibling(".");
         if (!Files.exists(directory)) {
             return Optional.empty();
         }

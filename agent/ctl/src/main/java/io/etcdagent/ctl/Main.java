@@ -18,7 +18,6 @@ import io.etcdagent.protocol.client.AgentUnreachableException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.Collection;
@@ -53,7 +52,6 @@ public final class Main {
     private static final Map<String, String> GROUPS =
             Map.of("health", "Inspect", "restart", "Restart and repair", "keys", "Data", "db", "Without an agent");
 
-    private static final Path DEFAULT_SOCKET = Path.of("/run/etcd-agent/agent.sock");
     private static final Pattern DURATION = Pattern.compile("(\\d{1,6}(?:\\.\\d{1,3})?)(ms|s|m|)");
     private static final int BAD_REQUEST = 400;
     private static final String ERROR_PREFIX = "etcd-agentctl: ";
@@ -67,9 +65,7 @@ public final class Main {
     public static void main(String[] arguments) {
         StandardOutput output = new StandardOutput();
         Terminal terminal = Terminal.fromEnvironment(System.getenv(), output);
-        String socket = System.getenv().getOrDefault("ETCD_AGENT_SOCKET", "");
-        int code =
-                run(terminal, socket.isEmpty() ? DEFAULT_SOCKET : Path.of(socket), InstantSource.system(), arguments);
+        int code = run(terminal, System.getenv(), InstantSource.system(), arguments);
         terminal.out().flush();
         Optional<String> writeError = output.writeError();
         writeError.ifPresent(reason -> terminal.printError(ERROR_PREFIX + "The output is incomplete: " + reason));
@@ -82,12 +78,12 @@ public final class Main {
      * <p>Only the commands that appear in the arguments are instantiated, because building the full command tree takes
      * longer than a typical request. If none appears, as for help or a typo, all are instantiated.
      */
-    static int run(Terminal terminal, Path defaultSocket, InstantSource clock, String... arguments) {
+    static int run(Terminal terminal, Map<String, String> environment, InstantSource clock, String... arguments) {
         List<String> argumentList = List.of(arguments);
         List<String> namedCommands =
                 COMMANDS.keySet().stream().filter(argumentList::contains).toList();
         boolean needsAllCommands = namedCommands.isEmpty() && !argumentList.contains("--version");
-        return new Main(new EtcdAgentCtl(terminal, defaultSocket, clock))
+        return new Main(new EtcdAgentCtl(terminal, environment, clock))
                 .buildCommandLine(needsAllCommands ? COMMANDS.keySet() : namedCommands)
                 .execute(arguments);
     }

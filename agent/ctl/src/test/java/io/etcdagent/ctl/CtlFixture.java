@@ -14,6 +14,7 @@ import java.io.StringReader;
 import java.nio.file.Path;
 import java.time.InstantSource;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -29,6 +30,8 @@ abstract class CtlFixture {
 
     @TempDir
     Path directory;
+
+    final Map<String, String> environment = new HashMap<>();
 
     boolean tty;
     boolean colorEnabled;
@@ -61,7 +64,8 @@ abstract class CtlFixture {
     CtlResult ctl(String... arguments) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
-        int exitCode = Main.run(terminal(out, err), socket(), () -> ResponseFixtures.NOW, arguments);
+        environment.put(AgentOptions.SOCKET_VARIABLE, socket().toString());
+        int exitCode = Main.run(terminal(out, err), environment, () -> ResponseFixtures.NOW, arguments);
         return new CtlResult(exitCode, out.toString(UTF_8), err.toString(UTF_8));
     }
 
@@ -81,7 +85,7 @@ abstract class CtlFixture {
         Terminal terminal = terminal(new ByteArrayOutputStream(), new ByteArrayOutputStream());
         Map<String, CommandLine> commands = new LinkedHashMap<>();
         addSubcommands(
-                "", Main.buildCommandTree(new EtcdAgentCtl(terminal, socket(), InstantSource.system())), commands);
+                "", Main.buildCommandTree(new EtcdAgentCtl(terminal, environment, InstantSource.system())), commands);
         return commands;
     }
 

@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -51,7 +52,11 @@ final class CtlRun {
         Terminal terminal = new Terminal(out, err, in, input != null, false, false);
         this.exitCode = CompletableFuture.supplyAsync(
                 () -> {
-                    int code = Main.run(terminal, socket, InstantSource.system(), split(commandLine));
+                    int code = Main.run(
+                            terminal,
+                            Map.of(AgentOptions.SOCKET_VARIABLE, socket.toString()),
+                            InstantSource.system(),
+                            split(commandLine));
                     // Output with --raw need not end with a newline.
                     out.close();
                     return code;

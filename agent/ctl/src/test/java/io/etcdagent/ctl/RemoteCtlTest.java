@@ -16,7 +16,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests {@code --host} and the TLS options. */
+/** Tests {@code --host}, the TLS options and their environment variables. */
 final class RemoteCtlTest extends CtlFixture {
 
     @TempDir
@@ -49,10 +49,65 @@ final class RemoteCtlTest extends CtlFixture {
         }
     }
 
+    private void setVariables(String host) {
+        environment.put("ETCD_AGENTCTL_HOST", host);
+        environment.put("ETCD_AGENTCTL_CERT", client.cert().toString());
+        environment.put("ETCD_AGENTCTL_KEY", client.key().toString());
+        environment.put("ETCD_AGENTCTL_CACERT", ca.certificateFile().toString());
+    }
+
+    @Test
+    void variables_selectRemoteAgentUnlessOptionOverridesThem() throws Exception {
+        try (FakeTlsAgent agent =
+                new FakeTlsAgent(server, ca.certificateFile(), FakeAgent.json(ResponseFixtures.healthyReport()))) {
+            String address = "127.0.0.1:" + agent.port();
+            setVariables(address);
+            assertEquals(0, ctl("health").exitCode());
+
+            setVariables("127.0.0.1:1");
+            environment.put("ETCD_AGENTCTL_CERT", "none.pem");
+            assertEquals(
+                    0,
+                    ctl("health", "--host", address, "--cert", client.cert().toString())
+                            .exitCode());
+
+            assertEquals(List.of("TLSv1.3 CN=me", "TLSv1.3 CN=me"), agent.clients());
+        }
+    }
+
+    @Test
+    void variables_socketOptionOrNoHost_selectLocalAgent() throws IOException {
+        FakeAgent local = startAgent(FakeAgent.json(ResponseFixtures.healthyReport()));
+
+        setVariables("127.0.0.1:1");
+        assertEquals(0, ctl("health", "--socket", socket().toString()).exitCode());
+        setVariables("");
+        assertEquals(0, ctl("health").exitCode());
+
+        assertEquals(2, local.requests().size());
+    }
+
+    @Test
+    void variables_incomplete_doNotFallBackToLocalAgent() throws IOException {
+        FakeAgent local = startAgent(ResponseFixtures.REFUSAL);
+        setVariables("db1");
+        environment.remove("ETCD_AGENTCTL_KEY");
+
+        assertUsageError("add --key or set ETCD_AGENTCTL_KEY", "restart");
+        assertEquals(List.of(), local.requests());
+    }
+
+    @Test
+    void variables_commandReadsLocalFiles_areIgnored() {
+        setVariables("db1");
+
+        assertUsageError("does not exist", "db check --file " + directory.resolve("db"));
+    }
+
     @Test
     void host_incompleteOrInvalidOptions_isUsageError() {
-        assertUsageError("use --host, --cert, --key and --cacert together", "health --host db1");
-        assertUsageError("use --host, --cert, --key and --cacert together", "health --cert " + client.cert());
+        assertUsageError("add --cert or set ETCD_AGENTCTL_CERT", "health --host db1");
+        assertUsageError("add --host or set ETCD_AGENTCTL_HOST", "health --cert " + client.cert());
         assertUsageError(
                 "without --socket",
                 healthCommand("db1", client.cert(), client.key(), ca.certificateFile()) + " --socket a.sock");
