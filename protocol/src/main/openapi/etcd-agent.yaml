@@ -665,7 +665,7 @@ paths:
     get:
       operationId: key
       x-role: inspect
-      summary: Get a key, as a list of zero or one elements
+      summary: Get a key
       parameters:
         - $ref: "#/components/parameters/Revision"
         - $ref: "#/components/parameters/Consistency"
@@ -675,7 +675,11 @@ paths:
           description: The maximum number of value bytes to return. Defaults to the whole value.
           schema: { type: integer, format: int32, minimum: 0 }
       responses:
-        "200": { $ref: "#/components/responses/Lines" }
+        "200":
+          description: The result of the read, even if the key does not exist.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/KeyResponse" }
         default: { $ref: "#/components/responses/Problem" }
 
   /v1/prefixes:
@@ -1798,8 +1802,16 @@ components:
         trailer: { $ref: "#/components/schemas/InspectTrailer" }
         problem: { $ref: "#/components/schemas/Problem" }
 
+    KeyResponse:
+      description: The result of reading one key.
+      type: object
+      required: [header]
+      properties:
+        header: { $ref: "#/components/schemas/InspectHeader" }
+        key: { $ref: "#/components/schemas/KeyView", description: Absent if the key does not exist at the revision in the header. }
+
     InspectHeader:
-      description: The first line of a data stream.
+      description: Describes a read. It is the first line of a data stream.
       type: object
       required: [clusterId, memberId, revision, stale]
       properties:

@@ -47,7 +47,7 @@ public record InspectLine(
     }
 
     /**
-     * The first line of a data stream.
+     * Describes a read. It is the first line of a data stream.
      *
      * @param memberId the member that served the read
      * @param revision the revision of the read, or 0 for leases. A watch sends the changes after this revision

@@ -82,7 +82,7 @@ final class DataCommands {
             value.validate(ctl);
             byte[] name = key.bytes();
             DataQuery query = consistency.applyTo(revision.applyTo(DataQuery.all()));
-            KeySource source = KeySource.fromAgent(ctl.agent().key(name, query, IDLE_TIMEOUT));
+            KeySource source = KeySource.fromAgent(ctl.agent().key(name, query));
             return new KeyPrinter(ctl).printKey(source, name, OptionalLong.empty(), value);
         }
     }

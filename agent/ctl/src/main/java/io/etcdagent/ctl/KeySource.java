@@ -3,6 +3,7 @@ package io.etcdagent.ctl;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataStream;
@@ -27,13 +28,21 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
     }
 
     static KeySource fromAgent(DataStream response) {
-        InspectHeader header = response.header();
-        Optional<String> staleWarning = header.stale()
+        return new KeySource(response.header(), staleWarning(response.header()), response::next, response::close);
+    }
+
+    static KeySource fromAgent(KeyResponse response) {
+        Stream<InspectLine> lines = Stream.ofNullable(response.key()).map(InspectLine::of);
+        return new KeySource(
+                response.header(), staleWarning(response.header()), toReader(lines, Optional.empty()), () -> {});
+    }
+
+    private static Optional<String> staleWarning(InspectHeader header) {
+        return header.stale()
                 ? Optional.of("Warning: The data may be stale (serializable read from member " + header.memberId()
                         + (header.revision() == 0 ? "" : " at revision " + header.revision())
                         + ").")
                 : Optional.empty();
-        return new KeySource(header, staleWarning, response::next, response::close);
     }
 
     /**
@@ -44,22 +53,25 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
      */
     static KeySource fromFile(long revision, boolean inUse, Stream<InspectLine> lines, Optional<Problem> corruption) {
         String inUseWarning = "Warning: etcd is using this file. Writes after revision " + revision + " are not shown.";
-        Iterator<InspectLine> iterator = lines.iterator();
-        long[] count = {0};
         // A database file does not record which member owns it.
         return new KeySource(
                 new InspectHeader("", "", revision, true),
                 inUse ? Optional.of(inUseWarning) : Optional.empty(),
-                () -> {
-                    if (iterator.hasNext()) {
-                        count[0]++;
-                        return iterator.next();
-                    }
-                    return corruption
-                            .map(InspectLine::of)
-                            .orElseGet(() -> InspectLine.of(new InspectTrailer(count[0])));
-                },
+                toReader(lines, corruption),
                 () -> {});
+    }
+
+    /** Returns a reader of the lines, followed by the problem if there is one, or else by a trailer. */
+    private static LineReader toReader(Stream<InspectLine> lines, Optional<Problem> problem) {
+        Iterator<InspectLine> iterator = lines.iterator();
+        long[] count = {0};
+        return () -> {
+            if (iterator.hasNext()) {
+                count[0]++;
+                return iterator.next();
+            }
+            return problem.map(InspectLine::of).orElseGet(() -> InspectLine.of(new InspectTrailer(count[0])));
+        };
     }
 
     @Override

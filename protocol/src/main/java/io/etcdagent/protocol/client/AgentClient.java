@@ -11,6 +11,7 @@ import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NodeView;
@@ -210,9 +211,11 @@ public final class AgentClient {
         return data(Routes.KEYS + query, idleTimeout);
     }
 
-    /** Reads a key, as a list of zero or one elements. */
-    public DataStream key(byte[] key, DataQuery query, Duration idleTimeout) throws AgentException {
-        return data(Routes.key(key) + query, idleTimeout);
+    /** Reads a key. A key that does not exist is not an error. */
+    public KeyResponse key(byte[] key, DataQuery query) throws AgentException {
+        try (Exchange exchange = send(get(Routes.key(key) + query), NO_BODY, Routes.JSON)) {
+            return read(exchange, KeyLineParser::parseResponse);
+        }
     }
 
     /** Lists the key count and size per prefix, largest first. */
@@ -303,12 +306,17 @@ public final class AgentClient {
     }
 
     private static <T extends Record> T read(Exchange exchange, Class<T> type) throws AgentException {
+        return read(exchange, body -> Messages.read(body, type));
+    }
+
+    private static <T extends Record> T read(Exchange exchange, EventStream.LineParser<T> parser)
+            throws AgentException {
         try {
             byte[] body = exchange.body().readNBytes(MAX_RESPONSE_BYTES + 1);
             if (body.length > MAX_RESPONSE_BYTES) {
                 throw exchange.protocolError("the body exceeds " + MAX_RESPONSE_BYTES + " bytes", null);
             }
-            return Messages.read(body, type);
+            return parser.parse(body);
         } catch (IOException e) {
             throw exchange.failure(e);
         } catch (MalformedMessageException e) {

@@ -4,6 +4,9 @@ import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.KeyResponse;
+import io.etcdagent.protocol.json.MalformedMessageException;
+import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 
@@ -29,6 +32,25 @@ final class KeyLineParser {
     /** Returns the parsed line, or empty if it is not in the expected format. */
     static Optional<InspectLine> parse(byte[] line) {
         return new KeyLineParser(line).parse();
+    }
+
+    /**
+     * Parses a {@link KeyResponse}. The JSON parser limits the length of strings, so it is given only the header if the
+     * rest has the format of a key line.
+     */
+    static KeyResponse parseResponse(byte[] json) throws MalformedMessageException {
+        String text = new String(json, StandardCharsets.UTF_8).strip();
+        int comma = text.indexOf(",\"key\":");
+        Optional<InspectLine> line = comma < 0
+                ? Optional.empty()
+                : parse(("{" + text.substring(comma + 1)).getBytes(StandardCharsets.UTF_8));
+        if (line.isEmpty()) {
+            return Messages.read(json, KeyResponse.class);
+        }
+        byte[] withoutKey = (text.substring(0, comma) + "}").getBytes(StandardCharsets.UTF_8);
+        return new KeyResponse(
+                Messages.read(withoutKey, KeyResponse.class).header(),
+                line.get().key());
     }
 
     private Optional<InspectLine> parse() {

@@ -11,6 +11,7 @@ import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.json.Messages;
@@ -129,11 +130,22 @@ class DataStreamTest {
 
     @Test
     void key_maxValueSize_isRead() throws Exception {
+        KeyResponse large = new KeyResponse(
+                new InspectHeader("cdf8", "1f", 2, false),
+                new KeyView("L2E=", 1, 2, 3, null, 1572864L, "A".repeat(2 << 20)));
+        try (FakeAgent agent = agent(FakeAgent.json(large))) {
+            assertEquals(large, client().key(new byte[] {'/', 'a'}, DataQuery.all()));
+            assertEquals("/v1/keys/%2Fa", agent.requests().get(0).target());
+        }
+    }
+
+    @Test
+    void keys_maxValueSize_isRead() throws Exception {
         InspectLine large = InspectLine.of(new KeyView("L2E=", 1, 2, 3, null, 1572864L, "A".repeat(2 << 20)));
         try (FakeAgent agent = agent(FakeAgent.lines(HEADER, large, TRAILER));
-                DataStream keys = client().key(new byte[] {'/', 'a'}, DataQuery.all(), TIMEOUT)) {
+                DataStream keys = client().keys(DataQuery.all(), TIMEOUT)) {
             assertEquals(large, keys.next());
-            assertEquals("/v1/keys/%2Fa", agent.requests().get(0).target());
+            assertEquals("/v1/keys", agent.requests().get(0).target());
         }
     }
 

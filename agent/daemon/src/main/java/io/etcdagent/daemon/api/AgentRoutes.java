@@ -116,7 +116,7 @@ public final class AgentRoutes {
                 new Route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, this::keys),
-                data(Routes.KEYS + "/{key}", this::key),
+                new Route(Method.GET, Routes.KEYS + "/{key}", Role.INSPECT, Routes.JSON, this::key),
                 data(Routes.PREFIXES, this::prefixes),
                 data(Routes.LEASES, this::leases),
                 data(Routes.WATCH, this::watch),
@@ -286,11 +286,14 @@ public final class AgentRoutes {
     }
 
     private Response key(Request request) throws ApiException {
-        return jsonLines(new KeyQuery(
-                request.pathVariableBytes("key"),
-                revision(request),
-                isSerializable(request),
-                valueBytes(request, Integer.MAX_VALUE)));
+        return streamingBody(
+                Routes.JSON,
+                false,
+                new KeyQuery(
+                        request.pathVariableBytes("key"),
+                        revision(request),
+                        isSerializable(request),
+                        valueBytes(request, Integer.MAX_VALUE)));
     }
 
     private Response prefixes(Request request) throws ApiException {

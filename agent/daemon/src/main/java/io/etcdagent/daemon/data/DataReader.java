@@ -18,6 +18,7 @@ import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;
 import java.io.IOException;
@@ -80,7 +81,7 @@ public final class DataReader {
             implements Query {}
 
     /**
-     * Reads a single key, if it exists. See {@link KeysQuery} for the other parameters.
+     * Reads a single key, and writes it as a {@link KeyResponse}. See {@link KeysQuery} for the other parameters.
      *
      * @param key a non-empty key
      */
@@ -187,10 +188,15 @@ public final class DataReader {
 
     void key(KeyQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), false);
-        scan(
-                request,
-                output,
-                (scanner, lines) -> scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
+        runScanner(request, output, (scanner, lines) -> {
+            // Nothing is written before the result is known, so that a failure still gets an error status.
+            InspectHeader header = scanner.header();
+            if (scanner.scan((key, hasValue) -> lines.writeKeyResponse(header, key, hasValue, query.valueBytes()))
+                    == 0) {
+                lines.writeLine(new KeyResponse(header, null));
+                lines.flush();
+            }
+        });
     }
 
     /** Writes the statistics of each prefix, largest first, each followed by those of its child prefixes. */
@@ -370,14 +376,26 @@ public final class DataReader {
 
     private void scan(PageRequest range, Output output, ScanWriter writer)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runScanner(range, output, (scanner, lines) -> {
+            lines.writeHeader(scanner.header());
+            lines.writeTrailer(writer.write(scanner, lines));
+        });
+    }
+
+    /** Writes a whole response from an open scanner. */
+    private interface ResponseWriter {
+        void write(KeyScanner scanner, JsonLinesWriter lines) throws EtcdException, ClientDisconnectedException;
+    }
+
+    private void runScanner(PageRequest range, Output output, ResponseWriter writer)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         runWithPermit(readPermits, () -> {
             JsonLinesWriter lines = new JsonLinesWriter(output);
             try {
                 KeyScanner scanner = members.call(
                         FIRST_PAGE_TIMEOUT,
                         (member, timeout) -> KeyScanner.open(member, range, sizes, output, timeout));
-                lines.writeHeader(scanner.header());
-                lines.writeTrailer(writer.write(scanner, lines));
+                writer.write(scanner, lines);
             } catch (EtcdException e) {
                 // Flush, so that the problem line follows everything written so far.
                 lines.flush();

@@ -52,7 +52,7 @@ final class JsonLinesWriter {
     }
 
     /** Writes a line with the general JSON serializer, which is too slow for keys. */
-    void writeLine(InspectLine line) throws ClientDisconnectedException {
+    void writeLine(Record line) throws ClientDisconnectedException {
         writeBytes(Messages.toBytes(line));
         endLine();
     }
@@ -68,6 +68,19 @@ final class JsonLinesWriter {
         writeKeyView(key, hasValue, valueBytes);
         writeAscii("}");
         endLine();
+    }
+
+    /**
+     * Writes and flushes a complete {@code KeyResponse}.
+     *
+     * @see #writeKey
+     */
+    void writeKeyResponse(InspectHeader header, KeyEntry key, boolean hasValue, int valueBytes)
+            throws ClientDisconnectedException {
+        writeAscii("{\"header\":" + Messages.toJson(header) + ",\"key\":");
+        writeKeyView(key, hasValue, valueBytes);
+        writeAscii("}\n");
+        flush();
     }
 
     /** Writes the current event of a batch. */

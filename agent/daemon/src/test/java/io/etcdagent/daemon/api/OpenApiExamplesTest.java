@@ -3,6 +3,7 @@ package io.etcdagent.daemon.api;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.data.ClientDisconnectedException;
+import io.etcdagent.daemon.data.DataReader.KeyQuery;
 import io.etcdagent.daemon.data.Output;
 import io.etcdagent.daemon.http.Curl;
 import io.etcdagent.daemon.http.UnixListenerFixture;
@@ -12,6 +13,7 @@ import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
@@ -32,7 +34,7 @@ class OpenApiExamplesTest {
     @BeforeEach
     void setUp() throws Exception {
         server = UnixListenerFixture.withDefaults();
-        server.api.onQuery = OpenApiExamplesTest::writeData;
+        server.api.onQuery = this::writeData;
         publisherThread = new Thread(this::publishEvents, "event-publisher");
         publisherThread.setDaemon(true);
         publisherThread.start();
@@ -45,13 +47,17 @@ class OpenApiExamplesTest {
         server.close();
     }
 
-    private static void writeData(Output output) throws ClientDisconnectedException {
+    private void writeData(Output output) throws ClientDisconnectedException {
         KeyView key = new KeyView("Zm9v", 5, 7, 1, "694d71ddacfda227", 3L, "YmFy");
-        for (InspectLine line : List.of(
-                InspectLine.of(new InspectHeader("cdf818194e3a8c32", "7c37f7dc10558fae", 7, false)),
-                InspectLine.of(key),
-                InspectLine.of(new EventView(EventKind.PUT, key)),
-                InspectLine.of(new InspectTrailer(1)))) {
+        InspectHeader header = new InspectHeader("cdf818194e3a8c32", "7c37f7dc10558fae", 7, false);
+        List<Record> lines = server.api.queries.remove() instanceof KeyQuery
+                ? List.of(new KeyResponse(header, key))
+                : List.of(
+                        InspectLine.of(header),
+                        InspectLine.of(key),
+                        InspectLine.of(new EventView(EventKind.PUT, key)),
+                        InspectLine.of(new InspectTrailer(1)));
+        for (Record line : lines) {
             byte[] bytes = (Messages.toJson(line) + '\n').getBytes(StandardCharsets.UTF_8);
             output.write(bytes, 0, bytes.length);
         }

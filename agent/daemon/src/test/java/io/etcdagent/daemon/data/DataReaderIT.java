@@ -141,19 +141,26 @@ class DataReaderIT {
 
         String encoded = Base64.getEncoder().encodeToString(key);
         assertEquals(
-                List.of(new KeyView(
+                new KeyView(
                         encoded,
                         created,
                         modified,
                         2,
                         new LeaseId(lease).hex(),
                         6L,
-                        Base64.getEncoder().encodeToString(value))),
-                output.keys());
+                        Base64.getEncoder().encodeToString(value)),
+                output.keyResponse().key());
 
         RecordingOutput before = new RecordingOutput();
         reader(PageSizes.DEFAULT).key(new KeyQuery(key, created, false, Integer.MAX_VALUE), before);
-        assertEquals(List.of(new KeyView(encoded, created, created, 1, null, 0L, "")), before.keys());
+        assertEquals(
+                new KeyView(encoded, created, created, 1, null, 0L, ""),
+                before.keyResponse().key());
+
+        RecordingOutput missing = new RecordingOutput();
+        reader(PageSizes.DEFAULT).key(new KeyQuery(key, created - 1, false, Integer.MAX_VALUE), missing);
+        assertNull(missing.keyResponse().key());
+        assertEquals(created - 1, missing.keyResponse().header().revision());
     }
 
     @Test

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.data;
 
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.io.ByteArrayOutputStream;
@@ -64,6 +65,10 @@ final class RecordingOutput implements Output {
             }
         }
         return lines;
+    }
+
+    KeyResponse keyResponse() throws MalformedMessageException {
+        return Messages.readStrict(bytes(), KeyResponse.class);
     }
 
     /** Returns the keys, and asserts that the response is complete. */
