@@ -10,6 +10,7 @@ declare -A tool_packages=(
     [mvn]=maven [openssl]=openssl [curl]=curl [ps]=procps [flock]=util-linux [setsid]=util-linux
     [cc]="gcc libc6-dev" [ip]=iproute2 [debootstrap]=debootstrap [systemd-nspawn]=systemd-container
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [rsync]=rsync [jdk-25]=openjdk-25-jdk-headless
+    [python3-venv]=python3-venv
 )
 
 log() { printf '%s\n' "$*" >&2; }
@@ -30,6 +31,11 @@ await() {
 }
 
 has_command() { command -v "$1" >/dev/null 2>&1; }
+
+# Like has_command, but also knows python3-venv, which Debian packages separately and which has no command.
+has_tool() {
+    if [ "$1" = python3-venv ]; then python3 -c 'import ensurepip' 2>/dev/null; else has_command "$1"; fi
+}
 
 is_debian_like() {
     has_command apt-get && grep -qE '^ID(_LIKE)?=.*(debian|ubuntu)' /etc/os-release 2>/dev/null
@@ -82,7 +88,7 @@ missing_packages() {
     choose_jdk || jdk_package
     for tool in "$@"; do
         # "jdk-25" means a JDK of that version, wherever it is installed.
-        has_command "$tool" || [ -n "$(list_jdks | sed -n "s/^${tool#jdk-} //p")" ] || printf '%s\n' "${tool_packages[$tool]}"
+        has_tool "$tool" || [ -n "$(list_jdks | sed -n "s/^${tool#jdk-} //p")" ] || printf '%s\n' "${tool_packages[$tool]}"
     done
 }
 
@@ -226,6 +232,28 @@ fetch_promtool() {
     log "Fetching promtool"
     fetch_packages prometheus "$(. /etc/os-release && printf '%s' "$VERSION_CODENAME")" '' prometheus ||
         { log "promtool could not be fetched"; return 1; }
+}
+
+# --- OpenAPI client generator --------------------------------------------------------------------
+
+generator_version=0.29.1
+
+# Prints a directory with openapi-python-client, installing it from PyPI into the cache if necessary.
+generator_directory() {
+    local venv=$cache/openapi-python-client-$generator_version
+    with_cache_lock fetch_generator "$venv" >&2 && printf '%s\n' "$venv/bin"
+}
+
+# A virtual environment cannot be renamed into place, so a file marks it as complete.
+fetch_generator() {
+    [ ! -e "$1/complete" ] || return 0
+    log "Fetching openapi-python-client"
+    if python3 -m venv --clear "$1" && "$1/bin/pip" install --quiet "openapi-python-client==$generator_version"; then
+        touch "$1/complete"
+    else
+        log "openapi-python-client could not be fetched"
+        return 1
+    fi
 }
 
 # --- Cache ---------------------------------------------------------------------------------------

@@ -112,7 +112,7 @@ job_fetch() {
 
 job_tests() { run_tests 3.5 "$@"; }
 # Also checks that the simulation detects each safety mutation.
-job_all-tests() { run_tests 3.5 -DexcludedGroups=none -Dsimulation.rules=all -Dsimulation.long=true '-Dfailsafe.excludes=**/*$*,**/FaultMatrixIT.java' "$@"; }
+job_all-tests() { PATH=$PATH:$(generator_directory) run_tests 3.5 -DexcludedGroups=none -Dsimulation.rules=all -Dsimulation.long=true '-Dfailsafe.excludes=**/*$*,**/FaultMatrixIT.java' "$@"; }
 
 job_faults() {
     tree=$out/packages
@@ -341,6 +341,7 @@ main() {
     esac
     [ $# = 0 ] || { usage >&2; exit 2; }
     require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck
+    [ "$suite" != all ] || require python3-venv
     ! can_create_hosts || require ip debootstrap systemd-nspawn rsync
     rm -rf "$out"
     mkdir -p "$tree" || die "cannot write to $out"

@@ -14,10 +14,11 @@ info:
     Errors are returned as application/problem+json (RFC 9457). The meaning of a problem `type` never changes.
 
     The API is versioned by path. Within /v1, a release may add routes, optional parameters, response fields, problem
-    types, gates, and values of extensible enumerations (operation kinds and phases, rollout states and rollout member
-    states). Existing elements keep their name, type and meaning, and a valid request stays valid. Incompatible changes
-    are introduced under /v2, and /v1 is then served for at least one more release. Clients must therefore tolerate
-    unknown fields and enum values, and should branch on the problem `type`, falling back to the HTTP status.
+    types, gates, and enum values. Existing elements keep their name, type and meaning, and a valid request stays valid.
+    Incompatible changes are introduced under /v2, and /v1 is then served for at least one more release. Clients must
+    therefore tolerate unknown fields and enum values, and should branch on the problem `type`, falling back to the
+    HTTP status. The schemas list the current values under `x-extensible-enum` instead of `enum`, so that generated
+    clients accept new ones. The agent rejects a request with a value that it does not know.
 
     A POST with an `Idempotency-Key` is safe to retry. Repeating the same key and request returns the operation or
     rollout that the first attempt started, even after an agent restart and, for rollouts, from any agent in the
@@ -28,7 +29,8 @@ info:
 
     Streams are newline-delimited JSON (application/x-ndjson). An empty line is sent as a heartbeat after 15 seconds of
     inactivity. Each event contains the complete state, so an interrupted event stream can be requested again (for a
-    rollout, from any node).
+    rollout, from any node). Many client generators do not support streams. Such a client can still poll an operation
+    or a rollout, and read a single key.
 
     `x-role` is the minimum role that an operation requires. `operate` includes `inspect`, which includes `observe`. On
     the Unix socket, root and the agent's user have `operate`, and all other users who can open the socket have
@@ -956,7 +958,7 @@ components:
         - latest-data: the host whose member has the latest data.
         - new-host: a host that is not a member yet.
       type: string
-      enum: [named, other-hosts, healthy-host, latest-data, new-host]
+      x-extensible-enum: [named, other-hosts, healthy-host, latest-data, new-host]
 
     Condition:
       description: |
@@ -966,7 +968,7 @@ components:
         - loss-accepted: the operator accepts that acknowledged writes are lost.
         - other: the step is optional, or depends on a fact or an intention that only its purpose describes.
       type: string
-      enum: [host-lost, quorum-lost, loss-accepted, other]
+      x-extensible-enum: [host-lost, quorum-lost, loss-accepted, other]
 
     ConflictView:
       description: |
@@ -985,7 +987,7 @@ components:
         - degraded: working, but with the problems listed in the reasons.
         - unavailable: not working. For a cluster, this means that there is no quorum.
       type: string
-      enum: [healthy, degraded, unavailable]
+      x-extensible-enum: [healthy, degraded, unavailable]
 
     MemberVerdict:
       description: |
@@ -996,7 +998,7 @@ components:
         - rolled-back: its disk was restored to an earlier state, so it may have lost acknowledged writes or voted
           twice. This verdict persists until the member is replaced.
       type: string
-      enum: [healthy, unhealthy, unreachable, unstarted, rolled-back]
+      x-extensible-enum: [healthy, unhealthy, unreachable, unstarted, rolled-back]
 
     Phase:
       description: |
@@ -1005,7 +1007,7 @@ components:
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
         cleanup. leave runs remove and move-aside. update-peer-url runs update before stop.
       type: string
-      enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, update, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
+      x-extensible-enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, update, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
 
     OperationKind:
       description: |
@@ -1026,7 +1028,7 @@ components:
         - remove: remove another member, which must be dead, from the cluster.
         - update-peer-url: change the local member's peer URLs in the member list to those in its settings, and restart etcd.
       type: string
-      enum: [restart, stop, start, reboot-lock, guard, defragment, recover, rebuild, clear-alarm, join, leave, remove, update-peer-url]
+      x-extensible-enum: [restart, stop, start, reboot-lock, guard, defragment, recover, rebuild, clear-alarm, join, leave, remove, update-peer-url]
 
     OperationState:
       description: |
@@ -1036,7 +1038,7 @@ components:
         - canceled: canceled on request before anything was stopped.
         - failed: any other outcome. The message describes what remains to be done.
       type: string
-      enum: [running, succeeded, refused, canceled, failed]
+      x-extensible-enum: [running, succeeded, refused, canceled, failed]
 
     RolloutState:
       description: |
@@ -1047,12 +1049,12 @@ components:
         - failed: finished with member failures within the failure budget.
         - aborted: aborted on request.
       type: string
-      enum: [planned, running, paused, succeeded, failed, aborted]
+      x-extensible-enum: [planned, running, paused, succeeded, failed, aborted]
 
     RolloutKind:
       description: The operation to run on each member. See OperationKind.
       type: string
-      enum: [restart, defragment, upgrade]
+      x-extensible-enum: [restart, defragment, upgrade]
 
     RolloutMemberState:
       description: |
@@ -1062,7 +1064,7 @@ components:
         - failed: the operation failed or was refused.
         - skipped: skipped for the reason given in the message.
       type: string
-      enum: [pending, running, succeeded, failed, skipped]
+      x-extensible-enum: [pending, running, succeeded, failed, skipped]
 
     HealthReport:
       type: object
@@ -1097,7 +1099,7 @@ components:
         - critical: etcd is failing or is about to fail.
         - unknown: the check could not be performed. The message gives the reason.
       type: string
-      enum: [ok, warning, critical, unknown]
+      x-extensible-enum: [ok, warning, critical, unknown]
 
     CheckView:
       description: The result of a detailed health check.
@@ -1165,7 +1167,7 @@ components:
         - restarted: etcd was restarted.
         - stopped: etcd was stopped or exited, and is not running.
       type: string
-      enum: [rebooted, restarted, stopped]
+      x-extensible-enum: [rebooted, restarted, stopped]
 
     ExternalChange:
       description: The latest start or stop of the etcd unit that this agent did not cause.
@@ -1266,7 +1268,7 @@ components:
     GateId:
       description: The gate names of this version. Later versions may add more, so `GateView.name` is not restricted to these values.
       type: string
-      enum:
+      x-extensible-enum:
         [unit-state, cluster-reachable, all-members-started, others-healthy, quorum-after-stop, no-alarm,
          no-learner-joining, one-leader, caught-up, stable-quorum,
          no-other-disruption, lock-available, same-member, peer-tls, disk-space,
@@ -1335,7 +1337,7 @@ components:
     DiagnosisId:
       description: The diagnosis IDs of this version. Later versions may add more, so `FindingView.id` is not restricted to these values.
       type: string
-      enum:
+      x-extensible-enum:
         [stopped-for-maintenance, unit-masked, unit-unusable, wiped, unit-setup-failed, killed, start-timed-out,
          start-limit, stopped, changed-since-exit, stray-member, data-dir-not-set, data-dir-missing, rolled-back,
          wal-inconsistent, wal-corrupt, wal-missing, database-behind-snapshot, data-unreadable, disk-full, disk-failing,
@@ -1356,7 +1358,7 @@ components:
         - not-recommended: the cause is elsewhere.
         - operator-decision: the agent has too little information to decide.
       type: string
-      enum: [recommended, not-recommended, operator-decision]
+      x-extensible-enum: [recommended, not-recommended, operator-decision]
 
     RuledOutView:
       description: A possible cause that appears in etcd's log but was ruled out.
@@ -1549,7 +1551,7 @@ components:
     Job:
       description: The reason why systemd is about to stop etcd.
       type: string
-      enum: [stop, restart, reboot]
+      x-extensible-enum: [stop, restart, reboot]
 
     Decision:
       description: |
@@ -1557,7 +1559,7 @@ components:
         - wait: keep the job pending and repeat the request.
         - refuse: cancel the job.
       type: string
-      enum: [proceed, wait, refuse]
+      x-extensible-enum: [proceed, wait, refuse]
 
     GuardRequest:
       type: object
@@ -1866,7 +1868,7 @@ components:
     EventKind:
       description: The type of change.
       type: string
-      enum: [put, delete]
+      x-extensible-enum: [put, delete]
 
     EventView:
       description: A change to a key.

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.api;
 
 import static javax.tools.StandardLocation.CLASS_PATH;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.OpenApiSpec.Node;
@@ -113,7 +114,21 @@ class OpenApiTest {
                     .map(constant -> ((WireEnum) constant).wireName())
                     .toList();
             assertEquals(
-                    wireNames, schemas().get(type.getSimpleName()).get("enum").texts(), type.getSimpleName());
+                    wireNames,
+                    schemas().get(type.getSimpleName()).get("x-extensible-enum").texts(),
+                    type.getSimpleName());
+        });
+    }
+
+    /** A generated client fails on a value that is missing from an {@code enum}. */
+    @Test
+    void schemas_haveNoClosedEnums() {
+        schemas().forEach((name, schema) -> {
+            assertFalse(schema.has("enum"), name);
+            if (schema.has("properties")) {
+                schema.get("properties")
+                        .forEach((field, property) -> assertFalse(property.has("enum"), name + "." + field));
+            }
         });
     }
 
