@@ -20,6 +20,30 @@ scenario_rollout_pauses_on_start_failure() {
         assert exits_with 0 ctl "$leader" rollout abort && assert for_each_host remove_hook break
 }
 
+# Upgrades each agent while its own member is restarting, each in a different phase, so that the rollout passes back
+# and forth between upgraded agents and the others. All of them get the same build. MixedVersionsSimulationTest covers
+# the values that only a newer agent writes.
+scenario_rolling_agent_upgrade_during_rollout() {
+    local phases=(stop start started) number=0 name other leases old_pid
+    expected_down=("${cluster_hosts[@]}")
+    for name in "${cluster_hosts[@]}"; do
+        assert install_breakpoints "$name" && assert set_breakpoint "$name" "${phases[number++ % 3]}" || return 1
+    done
+    assert exits_with 0 ctl host1 rolling-restart -y --detach --settle 0 --reason 'rolling agent upgrade test' || return 1
+    for _ in "${cluster_hosts[@]}"; do
+        assert await 60 find_blocked_host || return 1
+        other=$(other_host "$blocked_host")
+        leases=$(lock_leases "$other")
+        old_pid=$(main_pid "$blocked_host" etcd-agent)
+        log "    upgrading the agent on $blocked_host"
+        assert install_agent "$blocked_host" && assert agent_was_restarted "$blocked_host" "$old_pid" || return 1
+        # shellcheck disable=SC2086 # split into leases
+        revoke_leases "$other" $leases
+        assert rollout_is "$other" running && assert clear_breakpoint "$blocked_host" || return 1
+    done
+    assert await 120 rollout_is host1 succeeded
+}
+
 # Configuration management rewrites files and asks for a restart on every run.
 scenario_restart_if_required() {
     local follower other pid ca=/etc/ssl/etcd/ssl/ca.pem

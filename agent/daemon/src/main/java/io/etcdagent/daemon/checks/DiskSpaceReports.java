@@ -37,7 +37,7 @@ import org.slf4j.LoggerFactory;
 public final class DiskSpaceReports implements AutoCloseable {
 
     public static final ValueFormat<Report> FORMAT =
-            ValueFormat.lenient(Report.class, (report, name) -> require("freeBytes", report.freeBytes() >= 0));
+            ValueFormat.strict(Report.class, (report, name) -> require("freeBytes", report.freeBytes() >= 0));
 
     private static final Logger log = LoggerFactory.getLogger(DiskSpaceReports.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(5);

@@ -96,11 +96,24 @@ public record ClusterView(
      * @param members a description of each rollback, as a sentence that names the member and has no final period
      * @param claims the rollbacks among {@code members} that this agent knows only from a record in etcd
      * @param cluster a description of the acknowledged writes that the cluster has lost, if any
+     * @param unsupportedKeys the high-water records that a newer agent may have written. They could report a loss in a
+     *     way that this agent does not understand
      */
     public record DataLoss(
-            Map<MemberId, String> members, Map<MemberId, RollbackDetector.Claim> claims, Optional<String> cluster) {
+            Map<MemberId, String> members,
+            Map<MemberId, RollbackDetector.Claim> claims,
+            Optional<String> cluster,
+            List<String> unsupportedKeys) {
 
-        public static final DataLoss NONE = new DataLoss(Map.of(), Map.of(), Optional.empty());
+        public static final DataLoss NONE = new DataLoss(Map.of(), Map.of(), Optional.empty(), List.of());
+
+        /** Returns a sentence about the first of the unsupported keys, if there is one. */
+        public Optional<String> describeUnsupportedKey() {
+            return unsupportedKeys.stream()
+                    .findFirst()
+                    .map(key -> "Cannot determine whether a member was rolled back: " + key
+                            + " is malformed or was written by a newer etcd-agent.");
+        }
     }
 
     /**

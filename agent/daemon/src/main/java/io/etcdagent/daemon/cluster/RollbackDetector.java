@@ -74,6 +74,9 @@ import org.slf4j.LoggerFactory;
  * the mark in one, is therefore only a claim, and ends when its key no longer supports it. An agent's own findings are
  * kept on its disk, and are published again if their key is deleted.
  *
+ * <p><b>Newer agents.</b> The known fields of a record with unknown fields still count. Such a record is neither
+ * overwritten nor deleted, and this agent stops no member while it exists.
+ *
  * <p><b>Limitations.</b> The following are not detected: the loss of only the last {@value #MIN_PUBLISH_DELTA} entries,
  * or of writes from the last three intervals (the last minute if the agent's file was lost too); a rollback when etcd's
  * startup log is missing or omits info messages; and lost writes once the cluster has written more entries than it
@@ -398,6 +401,9 @@ public final class RollbackDetector implements AutoCloseable {
     /** The highest generation in the agents' records, as of the latest synchronization. */
     private volatile long publishedGeneration;
 
+    /** The records that a newer agent may have written, as of the latest synchronization. */
+    private volatile List<String> unsupportedKeys = List.of();
+
     /** The latest invocation that {@link #recheckStartup} has checked. */
     private volatile @Nullable String recheckedInvocationId;
 
@@ -543,7 +549,7 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     private static ValueFormat<PersistedState> recordFormat(Instant now) {
-        return ValueFormat.lenient(PersistedState.class, (value, name) -> value.validate(name, now));
+        return ValueFormat.strict(PersistedState.class, (value, name) -> value.validate(name, now));
     }
 
     private static ValueFormat<Acceptance> acceptanceFormat(Instant now) {
@@ -649,7 +655,8 @@ public final class RollbackDetector implements AutoCloseable {
         return new DataLoss(
                 Map.copyOf(members),
                 Map.copyOf(claims),
-                Optional.ofNullable(current.lostWrites()).map(Loss::describeClusterLoss));
+                Optional.ofNullable(current.lostWrites()).map(Loss::describeClusterLoss),
+                unsupportedKeys);
     }
 
     /** Returns the known marks of the members. Thread-safe. */
@@ -734,6 +741,7 @@ public final class RollbackDetector implements AutoCloseable {
             file.moveAside("cluster-" + clusterId);
         }
         restore(PersistedState.EMPTY);
+        unsupportedKeys = List.of();
         clusterId = newClusterId;
     }
 
@@ -921,12 +929,18 @@ public final class RollbackDetector implements AutoCloseable {
             List<KeyValue> entries = readEntries(list, etcd);
             // Apply the acceptance first, because it decides which records are still valid.
             findEntry(entries, acceptanceKey()).flatMap(this::parseAcceptance).ifPresent(this::apply);
+            ValueFormat<PersistedState> format = recordFormat(time.now());
+            unsupportedKeys = entries.stream()
+                    .filter(entry -> FieldRules.isHexId(entry.key().substring(keyPrefix.length()))
+                            && format.isPossiblyNewer(entry))
+                    .map(KeyValue::key)
+                    .toList();
             Map<MemberId, PersistedState> records = new TreeMap<>();
             List<KeyValue> obsoleteEntries = new ArrayList<>();
             for (KeyValue entry : entries) {
                 String name = entry.key().substring(keyPrefix.length());
                 PersistedState record = FieldRules.isHexId(name)
-                        ? recordFormat(time.now()).tryRead(entry).orElse(null)
+                        ? format.ignoringUnknownFields().tryRead(entry).orElse(null)
                         : null;
                 if (record == null) {
                     continue;
@@ -950,13 +964,14 @@ public final class RollbackDetector implements AutoCloseable {
             if (localId != null) {
                 Optional<KeyValue> localEntry = findEntry(entries, key(localId));
                 // An invalid record is not overwritten, because a newer agent may have written it.
-                if (localEntry.isEmpty()
-                        || recordFormat(time.now()).tryRead(localEntry.get()).isPresent()) {
+                if (localEntry.isEmpty() || format.tryRead(localEntry.get()).isPresent()) {
                     publish(localId, records.getOrDefault(localId, PersistedState.EMPTY), localEntry, etcd);
                 }
             }
             for (KeyValue entry : obsoleteEntries) {
-                deleteRecord(entry, observation, etcd);
+                if (!unsupportedKeys.contains(entry.key())) {
+                    deleteRecord(entry, observation, etcd);
+                }
             }
             return Optional.empty();
         } catch (EtcdException e) {

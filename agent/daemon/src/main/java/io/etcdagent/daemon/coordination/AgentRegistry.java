@@ -23,6 +23,7 @@ import org.slf4j.LoggerFactory;
 /** The registry of live agents. Each agent maintains its own entry in etcd under a lease. */
 public final class AgentRegistry implements AutoCloseable {
 
+    /** Lenient, because the registry must show the agents of all versions. */
     public static final ValueFormat<AgentView> FORMAT = ValueFormat.lenient(AgentView.class, (agent, name) -> {
         require("memberId", FieldRules.isHexId(name) && agent.memberId().equals(name));
         require("memberName", FieldRules.isLine(agent.memberName()));

@@ -13,8 +13,20 @@ public sealed class CoordinationException extends Exception {
 
         private static final long serialVersionUID = 1;
 
+        private final boolean possiblyNewer;
+
         UnsupportedFormatException(String message, @Nullable Throwable cause) {
+            this(message, cause, false);
+        }
+
+        UnsupportedFormatException(String message, @Nullable Throwable cause, boolean possiblyNewer) {
             super(message, cause);
+            this.possiblyNewer = possiblyNewer;
+        }
+
+        /** Returns whether a newer agent may have written the value, in which case it must not be discarded. */
+        public boolean isPossiblyNewer() {
+            return possiblyNewer;
         }
     }
 

@@ -48,8 +48,9 @@ public final class InvalidValues {
      *
      * @param name the part of the key after the section, {@linkplain KeyValue#escape escaped}, or empty for the whole
      *     section
+     * @param possiblyNewer whether a newer agent may have written the value
      */
-    private record Finding(Section section, Optional<String> name, String reason) {
+    private record Finding(Section section, Optional<String> name, String reason, boolean possiblyNewer) {
 
         private String removalCommand(String etcdctl, List<String> keptKeys) {
             if (name.isEmpty()) {
@@ -85,6 +86,10 @@ public final class InvalidValues {
         }
     }
 
+    /** The first step for a value that a newer agent may have written. */
+    public static final NextStep COMPARE_VERSIONS =
+            new NextStep("Upgrade this agent if another one is newer. To list their versions", "etcd-agentctl agents");
+
     private static final Logger log = LoggerFactory.getLogger(InvalidValues.class);
 
     /** Further invalid keys are reported once these have been removed. */
@@ -119,8 +124,11 @@ public final class InvalidValues {
     public List<Notice> describe(String etcdctl, Set<String> essentialKeys) {
         return findings.values().stream()
                 .flatMap(List::stream)
-                .map(finding ->
-                        Notice.of(finding.reason() + ".").withNext(removalStep(finding, etcdctl, essentialKeys)))
+                .map(finding -> {
+                    Notice notice = Notice.of(finding.reason() + ".");
+                    return (finding.possiblyNewer() ? notice.withNext(COMPARE_VERSIONS) : notice)
+                            .withNext(removalStep(finding, etcdctl, essentialKeys));
+                })
                 .toList();
     }
 
@@ -133,6 +141,9 @@ public final class InvalidValues {
         if (finding.section().key().equals(keys.disruption())) {
             return new NextStep("If no member is down for maintenance, remove the invalid disruption record", command)
                     .optional();
+        }
+        if (finding.possiblyNewer()) {
+            return new NextStep("If no agent is newer than this one, remove the invalid key", command).optional();
         }
         if (finding.name().isPresent()) {
             return new NextStep("To remove the invalid key", command);
@@ -172,7 +183,7 @@ public final class InvalidValues {
             if (e.kind() != EtcdException.Kind.TOO_LARGE) {
                 throw e;
             }
-            return List.of(new Finding(section, Optional.empty(), e.getMessage()));
+            return List.of(new Finding(section, Optional.empty(), e.getMessage(), false));
         }
         List<Finding> invalid = new ArrayList<>();
         for (KeyValue entry : entries) {
@@ -180,7 +191,7 @@ public final class InvalidValues {
                 section.reader().read(entry);
             } catch (UnsupportedFormatException e) {
                 String name = entry.key().substring(section.key().length());
-                invalid.add(new Finding(section, Optional.of(name), e.getMessage()));
+                invalid.add(new Finding(section, Optional.of(name), e.getMessage(), e.isPossiblyNewer()));
             }
         }
         return invalid.stream().limit(MAX_FINDINGS_PER_SECTION).toList();

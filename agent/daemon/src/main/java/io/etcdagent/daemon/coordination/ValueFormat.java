@@ -39,7 +39,10 @@ public final class ValueFormat<T extends Record> {
         this.validator = validator;
     }
 
-    /** Returns a format that ignores unknown fields. */
+    /**
+     * Returns a format that ignores unknown fields. Use it only for a value that cannot restrict what an agent may do,
+     * and that no agent modifies after reading it.
+     */
     public static <T extends Record> ValueFormat<T> lenient(Class<T> type, Validator<T> validator) {
         return new ValueFormat<>(type, false, validator);
     }
@@ -74,6 +77,21 @@ public final class ValueFormat<T extends Record> {
         }
     }
 
+    /** Returns whether {@link #read} rejects the value, although a newer agent may have written it. */
+    public boolean isPossiblyNewer(KeyValue entry) {
+        try {
+            read(entry);
+            return false;
+        } catch (UnsupportedFormatException e) {
+            return e.isPossiblyNewer();
+        }
+    }
+
+    /** Returns a variant of this format that reads the known fields of a newer value. */
+    public ValueFormat<T> ignoringUnknownFields() {
+        return lenient(type, validator);
+    }
+
     /**
      * Serializes a value.
      *
@@ -95,7 +113,8 @@ public final class ValueFormat<T extends Record> {
         } catch (UnsupportedFormatException e) {
             if (e.getCause() instanceof MalformedMessageException) {
                 // The parser's message can quote the value.
-                throw new UnsupportedFormatException(key + " is malformed or was written by a newer etcd-agent", e);
+                throw new UnsupportedFormatException(
+                        key + " is malformed or was written by a newer etcd-agent", e, e.isPossiblyNewer());
             }
             throw e;
         }

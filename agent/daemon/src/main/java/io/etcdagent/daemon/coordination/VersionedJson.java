@@ -36,17 +36,25 @@ public final class VersionedJson {
     public static <T extends Record> T read(String json, Class<T> type, String source)
             throws CoordinationException.UnsupportedFormatException {
         byte[] bytes = json.getBytes(StandardCharsets.UTF_8);
+        int version = parse(bytes, VersionHeader.class, source, false).version();
+        if (version != VERSION) {
+            throw new CoordinationException.UnsupportedFormatException(
+                    source + " has format version " + version + ", but this agent supports only version " + VERSION
+                            + ". Upgrade the agent on this node",
+                    null,
+                    version > VERSION);
+        }
+        // A newer agent may have added an enum value, which the parser does not distinguish from other errors.
+        return parse(bytes, type, source, true);
+    }
+
+    private static <T extends Record> T parse(byte[] json, Class<T> type, String source, boolean possiblyNewer)
+            throws CoordinationException.UnsupportedFormatException {
         try {
-            int version = Messages.read(bytes, VersionHeader.class).version();
-            if (version != VERSION) {
-                throw new CoordinationException.UnsupportedFormatException(
-                        source + " has format version " + version + ", but this agent supports only version " + VERSION
-                                + ". Upgrade the agent on this node",
-                        null);
-            }
-            return Messages.read(bytes, type);
+            return Messages.read(json, type);
         } catch (MalformedMessageException e) {
-            throw new CoordinationException.UnsupportedFormatException(source + " is malformed: " + e.getMessage(), e);
+            throw new CoordinationException.UnsupportedFormatException(
+                    source + " is malformed: " + e.getMessage(), e, possiblyNewer);
         }
     }
 
@@ -64,7 +72,8 @@ public final class VersionedJson {
             throw new CoordinationException.UnsupportedFormatException(
                     source + " was written by a newer etcd-agent (" + e.getMessage()
                             + "). Upgrade the agent on this node",
-                    e);
+                    e,
+                    true);
         }
     }
 }

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.cluster.MemberAdvice;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
+import io.etcdagent.daemon.coordination.InvalidValues;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -219,7 +220,7 @@ public final class StopGates {
     /**
      * Returns a failure unless a quorum currently confirms the member list and the list belongs to the recorded
      * cluster. The other gates count the members in this list, so a stale list or another cluster's list would
-     * invalidate them.
+     * invalidate them. So would a high-water record that this agent cannot read, because it may report a rollback.
      */
     static Optional<GateResult> checkMemberList(ClusterView cluster, String unit) {
         if (cluster.clusterMismatch().isPresent()) {
@@ -236,7 +237,9 @@ public final class StopGates {
                     "The cluster has no quorum (last seen " + cluster.listAge().toSeconds() + " s ago).",
                     CHECK_HEALTH));
         }
-        return Optional.empty();
+        return cluster.dataLoss()
+                .describeUnsupportedKey()
+                .map(reason -> fail(reason, InvalidValues.COMPARE_VERSIONS, CHECK_HEALTH));
     }
 
     /** An unstarted member can increase the quorum size without being able to vote. */

@@ -65,7 +65,7 @@ public final class HostChecks {
     @Json
     public record CheckResult(String requestId, String memberId, List<GateView> failedGates) {}
 
-    public static final ValueFormat<SignedValue> FORMAT = ValueFormat.lenient(
+    public static final ValueFormat<SignedValue> FORMAT = ValueFormat.strict(
             SignedValue.class, (value, name) -> FieldRules.require("mac", FieldRules.isId(value.mac())));
 
     private static final Logger log = LoggerFactory.getLogger(HostChecks.class);
@@ -169,7 +169,8 @@ public final class HostChecks {
         GateView noResult = GateView.fail(
                         GateId.EVERY_HOST_CHECKED,
                         "The agent did not respond within " + RESULT_TIMEOUT.toSeconds() + " s.")
-                .withRemedy("Make sure that it is up to date and that nobody else is planning an upgrade, then retry.");
+                .withRemedy(
+                        "Make sure that all agents run the same version and that nobody else is planning an upgrade, then retry.");
         Map<GateView, List<String>> namesByFinding = new LinkedHashMap<>();
         for (RolloutMemberView member : members) {
             for (GateView finding : results.getOrDefault(member.id(), List.of(noResult))) {
@@ -249,12 +250,15 @@ public final class HostChecks {
         etcd.commit(Transaction.begin().put(etcdKey, signed, lease), callTimeout);
     }
 
-    /** Returns the value if it is authentic and has the given type. */
+    /**
+     * Returns the value if it is authentic and has the given type. An unknown field could request another check or
+     * report another finding, so such a value is skipped, and the check of the host fails with a timeout.
+     */
     private static <T extends Record> Optional<T> read(KeyValue entry, Class<T> type, ClusterKey key) {
         try {
             SignedValue value = FORMAT.read(entry);
             return key.verify(signedContent(entry.key(), value.json()), value.mac())
-                    ? Optional.of(VersionedJson.read(value.json(), type, entry.key()))
+                    ? Optional.of(VersionedJson.readStrict(value.json(), type, entry.key()))
                     : Optional.empty();
         } catch (CoordinationException.UnsupportedFormatException e) {
             return Optional.empty();

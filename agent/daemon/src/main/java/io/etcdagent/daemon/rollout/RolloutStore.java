@@ -38,7 +38,7 @@ public final class RolloutStore {
 
     static final ValueFormat<Rollout> FORMAT = ValueFormat.strict(Rollout.class, RolloutRules::validate);
 
-    private static final ValueFormat<CurrentPointer> POINTER_FORMAT = ValueFormat.lenient(
+    private static final ValueFormat<CurrentPointer> POINTER_FORMAT = ValueFormat.strict(
             CurrentPointer.class,
             (pointer, name) -> FieldRules.require(
                     "id", FieldRules.isId(pointer.id()) && !pointer.id().equals(name)));
@@ -107,11 +107,16 @@ public final class RolloutStore {
         return Optional.of(FORMAT.read(key).withRevision(key.modRevision()));
     }
 
-    /** Returns the recent rollouts, latest first, skipping those that cannot be parsed. */
+    /**
+     * Returns the recent rollouts, latest first, skipping those that cannot be parsed. Unknown fields are omitted, so
+     * that the idempotency key of a newer agent's rollout still counts. The results must therefore not be written back.
+     */
     List<Rollout> history() throws CoordinationException {
         List<Rollout> rollouts = new ArrayList<>();
         for (KeyValue key : listOldestFirst()) {
-            FORMAT.tryRead(key).ifPresent(rollout -> rollouts.add(0, rollout.withRevision(key.modRevision())));
+            FORMAT.ignoringUnknownFields()
+                    .tryRead(key)
+                    .ifPresent(rollout -> rollouts.add(0, rollout.withRevision(key.modRevision())));
         }
         return rollouts;
     }

@@ -137,6 +137,12 @@ final class RolloutWorker {
         }
     }
 
+    /** Cancels the current step if possible, because a rollout that cannot be read may have been paused or aborted. */
+    void observeUnreadable() {
+        observe(Optional.empty());
+        findOperation().ifPresent(events -> cancel(events.view(), "the rollout cannot be read"));
+    }
+
     private void recordHookResult() {
         try {
             if (authorizer.ledger().isAwaitingResult()) {
@@ -367,17 +373,17 @@ final class RolloutWorker {
     }
 
     private void cancel(OperationView operation, Rollout rollout, String condition) {
+        cancel(operation, "rollout " + rollout.id() + " is " + condition);
+    }
+
+    private void cancel(OperationView operation, String reason) {
         if (canceled || operation.state() != OperationState.RUNNING) {
             return;
         }
         try {
             operations.cancel(operation.id());
             canceled = true;
-            log.info(
-                    "Canceled operation {} before the stop, because rollout {} is {}",
-                    operation.id(),
-                    rollout.id(),
-                    condition);
+            log.info("Canceled operation {} before the stop, because {}", operation.id(), reason);
         } catch (RequestRefusedException e) {
             log.debug("Letting operation {} finish: {}", operation.id(), e.getMessage());
         }

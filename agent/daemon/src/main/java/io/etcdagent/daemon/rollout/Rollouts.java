@@ -336,8 +336,7 @@ public final class Rollouts implements AutoCloseable {
             lastError = e.getMessage();
             formatError = e instanceof CoordinationException.UnsupportedFormatException ? e.getMessage() : null;
             if (formatError != null) {
-                // An invalid value could hide an abort.
-                worker.observe(Optional.empty());
+                worker.observeUnreadable();
             }
         } catch (RuntimeException e) {
             lastError = "Cannot continue the rollout because of an internal error: " + e;

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.simulation;
 import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.operation.RequestRefusedException;
@@ -72,6 +73,10 @@ final class SimulatedHost {
     private SimulatedTime process;
     private Optional<SimulatedAgent> agent = Optional.empty();
     private Consumer<SimulatedAgent> agentListener = newAgent -> {};
+
+    /** Changes what the agent reads and writes in etcd, to imitate another version of it. */
+    private UnaryOperator<EtcdConnections> agentVersion = UnaryOperator.identity();
+
     private boolean poweredOn = true;
 
     /** Incremented whenever the power fails, so that a reboot does not power on a host that was turned off meanwhile. */
@@ -225,7 +230,8 @@ final class SimulatedHost {
         SimulatedTime agentProcess = process;
         agentProcess.start("main", () -> {
             scheduler.sleep(delay, "start delay");
-            SimulatedAgent newAgent = new SimulatedAgent(this, etcd.connections(name, agentProcess), agentProcess);
+            SimulatedAgent newAgent =
+                    new SimulatedAgent(this, agentVersion.apply(etcd.connections(name, agentProcess)), agentProcess);
             newAgent.start();
             agent = Optional.of(newAgent);
             agentListener.accept(newAgent);
@@ -275,6 +281,12 @@ final class SimulatedHost {
             crash(RESTART_DELAY);
         });
         scheduler.waitUntil(oldProcess::hasCrashed, Scheduler.FOREVER, "await agent shutdown");
+    }
+
+    /** Installs another version of the agent and restarts it, as the package does. */
+    void installAgent(UnaryOperator<EtcdConnections> version) {
+        agentVersion = version;
+        restartAgent();
     }
 
     /** Does what {@code etcd-agent --check-start} does, and returns whether etcd may be started. */

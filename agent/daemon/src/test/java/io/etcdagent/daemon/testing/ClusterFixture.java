@@ -451,7 +451,7 @@ public final class ClusterFixture {
                 .alarmsFailure(alarmsFailure)
                 .observedAtNanos(observedAt)
                 .clusterMismatch(clusterMismatch)
-                .dataLoss(new DataLoss(rolledBack, rollbackClaims, lostWrites))
+                .dataLoss(new DataLoss(rolledBack, rollbackClaims, lostWrites, List.of()))
                 .joiningHost(joiningHost)
                 .connectivity(new Connectivity(flapping, absent))
                 .build();

@@ -19,7 +19,7 @@ import io.etcdagent.daemon.coordination.ValueFormat;
 @Json
 public record RebuildRecord(String clusterId, long revision, long index) {
 
-    public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.lenient(RebuildRecord.class, (record, name) -> {
+    public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.strict(RebuildRecord.class, (record, name) -> {
         require("clusterId", FieldRules.isHexId(record.clusterId()));
         require("revision", record.revision() >= 0);
         require("index", record.index() >= 0);

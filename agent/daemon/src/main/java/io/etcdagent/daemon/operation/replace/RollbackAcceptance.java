@@ -7,6 +7,7 @@ import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.Acceptance;
+import io.etcdagent.daemon.coordination.InvalidValues;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -125,6 +126,13 @@ public record RollbackAcceptance(
                     || cluster.isListStale()
                     || cluster.servingVoters().isEmpty()) {
                 throw notReady("The restored cluster has no quorum.");
+            }
+            // An acceptance would also clear the findings that this agent cannot show to the operator.
+            Optional<String> unsupported = cluster.dataLoss().describeUnsupportedKey();
+            if (unsupported.isPresent()) {
+                throw new RequestRefusedException(
+                        RequestRefusedException.Reason.CONFLICT,
+                        Notice.of(unsupported.get()).withNext(InvalidValues.COMPARE_VERSIONS));
             }
             return cluster.members().orElseThrow();
         }
