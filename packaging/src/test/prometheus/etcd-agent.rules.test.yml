@@ -7,23 +7,62 @@ tests:
     input_series:
       - series: 'up{job="etcd-agent",instance="n1"}'
         values: '0x300'
+      - series: 'up{job="etcd-agent",instance="n2"}'
+        values: '1x300'
     promql_expr_test:
       - expr: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing"}'
         eval_time: 6m
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdAgentDown: no targets'
+  - name: 'EtcdClusterUnreachable: no targets'
     interval: 1m
     input_series:
       - series: 'up{job="other",instance="n1"}'
         values: '1x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
         eval_time: 6m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing",job="etcd-agent",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing",job="etcd-agent",severity="critical"}'
             value: 1
+  - name: 'EtcdClusterUnreachable: all targets are down and their cluster is unknown'
+    interval: 1m
+    input_series:
+      - series: 'up{job="etcd-agent",instance="n1"}'
+        values: '0x300'
+      - series: 'up{job="etcd-agent",instance="n2"}'
+        values: '0x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
+        eval_time: 3m
+        exp_samples:
+          - labels: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing",job="etcd-agent",severity="critical"}'
+            value: 1
+  - name: 'EtcdClusterUnreachable: all agents restart at once'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x3 stale 1x300'
+      - series: 'up{job="etcd-agent",instance="n1"}'
+        values: '1x3 0 1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
+        eval_time: 6m
+        exp_samples: []
+  - name: 'EtcdClusterUnreachable: the hosts were removed from the configuration'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x3 stale'
+      - series: 'up{job="etcd-agent",instance="n1"}'
+        values: '1x3 0x5 stale'
+      - series: 'up{job="etcd-agent",instance="n2"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdClusterUnreachable",alertstate="firing"}'
+        eval_time: 12m
+        exp_samples: []
   - name: 'EtcdAgentDown: agent restart'
     interval: 1m
     input_series:
@@ -319,23 +358,47 @@ tests:
       - expr: 'ALERTS{alertname="EtcdMemberRaftLag",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
+  - name: 'EtcdDatabaseFull: active alarm'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
+      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
+        values: '1x300'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdDatabaseFull",alertstate="firing"}'
+        eval_time: 2m
+        exp_samples:
+          - labels: 'ALERTS{alertname="EtcdDatabaseFull",alertstate="firing",cluster_id="c1",severity="critical"}'
+            value: 1
+  - name: 'EtcdDatabaseFull: cleared alarm'
+    interval: 1m
+    input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
+      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
+        values: '1x5 stale'
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="EtcdDatabaseFull",alertstate="firing"}'
+        eval_time: 30m
+        exp_samples: []
   - name: 'EtcdAlarm: active alarm'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
+      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="CORRUPT"}'
         values: '1x300'
-      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
+      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c",alarm="CORRUPT"}'
         values: '1x300'
     promql_expr_test:
       - expr: 'ALERTS{alertname="EtcdAlarm",alertstate="firing"}'
         eval_time: 2m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdAlarm",alertstate="firing",alarm="NOSPACE",member="etcd-3",member_id="3c",severity="critical"}'
+          - labels: 'ALERTS{alertname="EtcdAlarm",alertstate="firing",alarm="CORRUPT",member="etcd-3",member_id="3c",severity="critical"}'
             value: 1
   - name: 'EtcdAlarm: cleared alarm'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
+      - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="CORRUPT"}'
         values: '1x5 stale'
     promql_expr_test:
       - expr: 'ALERTS{alertname="EtcdAlarm",alertstate="firing"}'
@@ -395,7 +458,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing"}'
         eval_time: 11m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing",instance="n1",job="etcd-agent",member="etcd-1",member_id="1a",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing",cluster_id="c1",severity="warning"}'
             value: 1
   - name: 'EtcdQuotaUsageHigh: below the threshold'
     interval: 1m
@@ -440,7 +503,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing"}'
         eval_time: 2m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing",instance="n1",job="etcd-agent",member="etcd-1",member_id="1a",severity="critical"}'
+          - labels: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing",cluster_id="c1",severity="critical"}'
             value: 1
   - name: 'EtcdQuotaUsageCritical: below the threshold'
     interval: 1m
@@ -460,6 +523,8 @@ tests:
   - name: 'EtcdFragmentationHigh: large, fragmented database'
     interval: 1m
     input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
         values: '200000000x300'
       - series: 'etcd_agent_member_db_size_in_use_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -468,11 +533,13 @@ tests:
       - expr: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing"}'
         eval_time: 31m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing",cluster_id="c1",severity="warning"}'
             value: 1
   - name: 'EtcdFragmentationHigh: small database'
     interval: 1m
     input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
         values: '100000000x300'
       - series: 'etcd_agent_member_db_size_in_use_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -484,6 +551,8 @@ tests:
   - name: 'EtcdFragmentationHigh: keys were deleted recently'
     interval: 1m
     input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
         values: '200000000x300'
       - series: 'etcd_agent_member_db_size_in_use_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -495,6 +564,8 @@ tests:
   - name: 'EtcdFragmentationHigh: large database with little fragmentation'
     interval: 1m
     input_series:
+      - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
+        values: '1x300'
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
         values: '200000000x300'
       - series: 'etcd_agent_member_db_size_in_use_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -512,7 +583,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing"}'
         eval_time: 11m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
   - name: 'EtcdCertificateExpiring: expires in a month'
     interval: 1m
@@ -532,7 +603,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
         eval_time: 11m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="critical"}'
+          - labels: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing",instance="n1",job="etcd-agent",severity="critical"}'
             value: 1
   - name: 'EtcdCertificateExpiryImminent: already expired'
     interval: 1m
@@ -543,7 +614,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
         eval_time: 11m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="critical"}'
+          - labels: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing",instance="n1",job="etcd-agent",severity="critical"}'
             value: 1
   - name: 'EtcdCertificateExpiryImminent: expires in three weeks'
     interval: 1m
@@ -776,19 +847,21 @@ tests:
       - alertname: EtcdCertificateExpiryImminent
         eval_time: 30m
         exp_alerts:
-          - exp_labels: { severity: critical, job: etcd-agent, instance: n1, path: /etc/etcd/member.pem }
+          - exp_labels: { severity: critical, job: etcd-agent, instance: n1 }
             exp_annotations:
-              summary: 'The certificate /etc/etcd/member.pem on n1 expires in 2d 0h 0m 0s'
+              summary: 'A certificate on n1 expires in 2d 0h 0m 0s'
               description: 'Members and clients cannot connect once it expires. etcd and the agent reload renewed certificates, but a new CA requires a rolling restart.'
               command: 'etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE'
+              runbook_url: 'file:///usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca'
       - alertname: EtcdQuotaUsageCritical
         eval_time: 30m
         exp_alerts:
-          - exp_labels: { severity: critical, job: etcd-agent, instance: n1, member: etcd-1, member_id: 1a }
+          - exp_labels: { severity: critical, cluster_id: c1 }
             exp_annotations:
-              summary: 'The database of etcd-1 (1a) uses 96% of its quota'
+              summary: 'A database of etcd cluster c1 uses 96% of its quota'
               description: 'At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared.'
               command: 'etcd-agentctl prefixes; etcd-agentctl defragment --cluster'
+              runbook_url: 'file:///usr/share/doc/etcd-agent/runbook.md#database-full'
   - name: 'EtcdBackupTooOld: no backup for three intervals'
     interval: 1m
     input_series:

@@ -15,6 +15,7 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
@@ -25,6 +26,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.snakeyaml.engine.v2.api.Load;
@@ -38,6 +40,22 @@ class PrometheusFilesIT {
     private static final Path DASHBOARD = PACKAGE_DIRECTORY.resolve("etcd-agent.dashboard.json");
     private static final Path RULE_TESTS = Path.of("src/test/prometheus/etcd-agent.rules.test.yml");
 
+    private static final Path INCIDENT_TESTS = RULE_TESTS.resolveSibling("incidents.test.yml");
+
+    private static final String RUNBOOK_URL = "file:///usr/share/doc/etcd-agent/runbook.md#";
+
+    /** The headings of the runbook that alerts refer to. */
+    private static final List<String> RUNBOOK_SECTIONS = List.of(
+            "Check cluster health",
+            "Restart all members",
+            "Recover a member after a disk snapshot restore",
+            "Quorum lost",
+            "Database full",
+            "Renew certificates and rotate the CA",
+            "Set up backups");
+
+    private static final Pattern RECORDED_METRIC = Pattern.compile("\\w+:\\w+");
+    private static final Pattern ALERT_NAME = Pattern.compile("Etcd\\w+");
     private static final Pattern STRING_LITERAL = Pattern.compile("\"(?:[^\"\\\\]|\\\\.)*\"");
 
     /**
@@ -71,6 +89,36 @@ class PrometheusFilesIT {
     }
 
     @Test
+    @Tag("long")
+    void rules_fireOneAlertPerCause() throws Exception {
+        promtool("test", "rules", INCIDENT_TESTS.toString());
+    }
+
+    @Test
+    void alerts_linkToRunbookSection() throws Exception {
+        List<String> urls = RUNBOOK_SECTIONS.stream()
+                .map(heading -> RUNBOOK_URL + heading.toLowerCase(Locale.ROOT).replace(' ', '-'))
+                .toList();
+        for (Map<String, Object> alert : alerts()) {
+            String url = String.valueOf(asMap(alert.get("annotations")).get("runbook_url"));
+            assertTrue(urls.contains(url), alert.get("alert") + " links to " + url);
+        }
+    }
+
+    @Test
+    void rules_referOnlyToExistingRules() throws Exception {
+        Set<String> names = rules().stream()
+                .map(rule -> String.valueOf(rule.getOrDefault("alert", rule.get("record"))))
+                .collect(Collectors.toSet());
+        for (Map<String, Object> rule : rules()) {
+            Stream.of(RECORDED_METRIC, ALERT_NAME)
+                    .flatMap(pattern ->
+                            pattern.matcher(String.valueOf(rule.get("expr"))).results())
+                    .forEach(name -> assertTrue(names.contains(name.group()), name::group));
+        }
+    }
+
+    @Test
     void ruleTests_coverEveryAlertFiringAndNotFiring() throws Exception {
         Set<String> firing = new TreeSet<>();
         Set<String> silent = new TreeSet<>();
@@ -95,7 +143,7 @@ class PrometheusFilesIT {
         for (Map<String, Object> alert : alerts()) {
             String name = String.valueOf(alert.get("alert"));
             Map<String, Object> annotations = asMap(alert.get("annotations"));
-            assertEquals(Set.of("summary", "description", "command"), annotations.keySet(), name);
+            assertEquals(Set.of("summary", "description", "command", "runbook_url"), annotations.keySet(), name);
             assertTrue(
                     Set.of("warning", "critical")
                             .contains(String.valueOf(asMap(alert.get("labels")).get("severity"))),
@@ -105,8 +153,10 @@ class PrometheusFilesIT {
 
     @Test
     void rules_useOnlyExportedMetrics() throws Exception {
-        List<String> expressions = alerts().stream()
-                .map(alert -> String.valueOf(alert.get("expr")))
+        List<String> expressions = rules().stream()
+                .map(rule -> RECORDED_METRIC
+                        .matcher(String.valueOf(rule.get("expr")))
+                        .replaceAll(""))
                 .toList();
 
         Set<String> metrics = assertAllExported(expressions);
@@ -221,11 +271,16 @@ class PrometheusFilesIT {
     }
 
     private static List<Map<String, Object>> alerts() throws IOException {
-        List<Map<String, Object>> alerts = new ArrayList<>();
+        return rules().stream().filter(rule -> rule.containsKey("alert")).toList();
+    }
+
+    /** Returns the alerting rules and the recording rules. */
+    private static List<Map<String, Object>> rules() throws IOException {
+        List<Map<String, Object>> rules = new ArrayList<>();
         for (Object group : asList(asMap(read(RULES)).get("groups"))) {
-            asList(asMap(group).get("rules")).forEach(rule -> alerts.add(asMap(rule)));
+            asList(asMap(group).get("rules")).forEach(rule -> rules.add(asMap(rule)));
         }
-        return alerts;
+        return rules;
     }
 
     private static Object read(Path file) throws IOException {
