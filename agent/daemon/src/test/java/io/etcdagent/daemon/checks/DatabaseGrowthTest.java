@@ -12,11 +12,19 @@ import org.junit.jupiter.api.Test;
 class DatabaseGrowthTest {
 
     private static final long MIB = NodeFixture.MIB;
-    private static final LongUnaryOperator NEVER_COMPACTED = minute -> 0;
-    private static final LongUnaryOperator COMPACTED_HOURLY = minute -> 1 + minute / 60;
+
+    private static long neverCompacted(long minute) {
+        return 0;
+    }
+
+    private static long compactedHourly(long minute) {
+        return 1 + minute / 60;
+    }
 
     /** Grows by 1 MiB per hour, like the database of a small Patroni cluster. */
-    private static final LongUnaryOperator SLOW_GROWTH = minute -> 20 * MIB + minute * MIB / 60;
+    private static long slowGrowth(long minute) {
+        return 20 * MIB + minute * MIB / 60;
+    }
 
     private static CheckState state(
             Check check, int hours, LongUnaryOperator usedBytes, LongUnaryOperator compactRevision) {
@@ -28,36 +36,46 @@ class DatabaseGrowthTest {
 
     @Test
     void compaction_neverCompacted_warnsAfterThreeHours() {
-        assertEquals(CheckState.OK, state(Check.COMPACTION, 2, SLOW_GROWTH, NEVER_COMPACTED));
-        assertEquals(CheckState.WARNING, state(Check.COMPACTION, 4, SLOW_GROWTH, NEVER_COMPACTED));
+        assertEquals(
+                CheckState.OK,
+                state(Check.COMPACTION, 2, DatabaseGrowthTest::slowGrowth, DatabaseGrowthTest::neverCompacted));
+        assertEquals(
+                CheckState.WARNING,
+                state(Check.COMPACTION, 4, DatabaseGrowthTest::slowGrowth, DatabaseGrowthTest::neverCompacted));
     }
 
     @Test
     void compaction_stopsBeingCompacted_warnsAfterThreshold() {
         LongUnaryOperator compactedForTenHours = minute -> 1 + Math.min(minute / 60, 10);
 
-        assertEquals(CheckState.OK, state(Check.COMPACTION, 34, SLOW_GROWTH, compactedForTenHours));
-        assertEquals(CheckState.WARNING, state(Check.COMPACTION, 36, SLOW_GROWTH, compactedForTenHours));
-        assertEquals(CheckState.WARNING, state(Check.COMPACTION, 72, SLOW_GROWTH, compactedForTenHours));
+        assertEquals(CheckState.OK, state(Check.COMPACTION, 34, DatabaseGrowthTest::slowGrowth, compactedForTenHours));
+        assertEquals(
+                CheckState.WARNING, state(Check.COMPACTION, 36, DatabaseGrowthTest::slowGrowth, compactedForTenHours));
+        assertEquals(
+                CheckState.WARNING, state(Check.COMPACTION, 72, DatabaseGrowthTest::slowGrowth, compactedForTenHours));
     }
 
     @Test
     void compaction_idleDatabase_passes() {
-        assertEquals(CheckState.OK, state(Check.COMPACTION, 30, minute -> 20 * MIB + minute, NEVER_COMPACTED));
+        assertEquals(
+                CheckState.OK,
+                state(Check.COMPACTION, 30, minute -> 20 * MIB + minute, DatabaseGrowthTest::neverCompacted));
     }
 
     @Test
     void compaction_automaticWithLongRetention_passes() {
-        NodeFixture node =
-                new NodeFixture().history(30, SLOW_GROWTH, NEVER_COMPACTED).withAutoCompaction();
+        NodeFixture node = new NodeFixture()
+                .history(30, DatabaseGrowthTest::slowGrowth, DatabaseGrowthTest::neverCompacted)
+                .withAutoCompaction();
 
         assertEquals(CheckState.OK, node.view(Check.COMPACTION).state());
     }
 
     @Test
     void compaction_warning_namesSettingAndEstimate() {
-        CheckView view =
-                new NodeFixture().history(12, SLOW_GROWTH, NEVER_COMPACTED).view(Check.COMPACTION);
+        CheckView view = new NodeFixture()
+                .history(12, DatabaseGrowthTest::slowGrowth, DatabaseGrowthTest::neverCompacted)
+                .view(Check.COMPACTION);
 
         // 2016 MiB remain, which takes 84 days. Sampling makes the estimate slightly imprecise.
         assertTrue(view.message().matches(".* reached in 8[2-6] d\\."), view::message);
@@ -66,8 +84,12 @@ class DatabaseGrowthTest {
 
     @Test
     void quotaUsage_steadyGrowth_warnsOneDayAhead() {
-        assertEquals(CheckState.OK, state(Check.QUOTA_USAGE, 6, minute -> minute * MIB, COMPACTED_HOURLY));
-        assertEquals(CheckState.WARNING, state(Check.QUOTA_USAGE, 12, minute -> minute * MIB, COMPACTED_HOURLY));
+        assertEquals(
+                CheckState.OK,
+                state(Check.QUOTA_USAGE, 6, minute -> minute * MIB, DatabaseGrowthTest::compactedHourly));
+        assertEquals(
+                CheckState.WARNING,
+                state(Check.QUOTA_USAGE, 12, minute -> minute * MIB, DatabaseGrowthTest::compactedHourly));
     }
 
     @Test
@@ -76,7 +98,7 @@ class DatabaseGrowthTest {
             long loadMinute = hour * 60L;
             LongUnaryOperator usedBytes = minute -> minute < loadMinute ? 20 * MIB : 1000 * MIB;
 
-            assertEquals(CheckState.OK, state(Check.QUOTA_USAGE, 6, usedBytes, COMPACTED_HOURLY));
+            assertEquals(CheckState.OK, state(Check.QUOTA_USAGE, 6, usedBytes, DatabaseGrowthTest::compactedHourly));
         }
     }
 
@@ -85,7 +107,11 @@ class DatabaseGrowthTest {
         for (int hours = 1; hours <= 8; hours++) {
             assertEquals(
                     CheckState.OK,
-                    state(Check.QUOTA_USAGE, hours, minute -> (minute + 1) % 60 * 15 * MIB, COMPACTED_HOURLY));
+                    state(
+                            Check.QUOTA_USAGE,
+                            hours,
+                            minute -> (minute + 1) % 60 * 15 * MIB,
+                            DatabaseGrowthTest::compactedHourly));
         }
     }
 }
