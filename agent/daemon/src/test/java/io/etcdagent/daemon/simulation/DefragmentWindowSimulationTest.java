@@ -10,11 +10,13 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Lets the agents defragment the members in a window. The simulated wall clock starts at midnight UTC. */
+@Tag("long")
 class DefragmentWindowSimulationTest {
 
     private static final long MIB = 1 << 20;
