@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Stores rollouts in etcd, with one key per rollout and a pointer key that names the latest one.
@@ -43,10 +44,15 @@ public final class RolloutStore {
             (pointer, name) -> FieldRules.require(
                     "id", FieldRules.isId(pointer.id()) && !pointer.id().equals(name)));
 
+    private record ParsedRollout(KeyValue source, Rollout rollout) {}
+
     private final EtcdFailover etcd;
     private final SharedState cache;
     private final Keys keys;
     private final Duration callTimeout;
+
+    /** An idle agent polls the same finished rollout every few seconds, and need not parse it each time. */
+    private volatile @Nullable ParsedRollout lastParsed;
 
     public RolloutStore(EtcdFailover etcd, SharedState cache, Keys keys, Duration callTimeout) {
         this.etcd = etcd;
@@ -104,7 +110,12 @@ public final class RolloutStore {
             return Optional.empty();
         }
         KeyValue key = stored.get();
-        return Optional.of(FORMAT.read(key).withRevision(key.modRevision()));
+        ParsedRollout parsed = lastParsed;
+        if (parsed == null || !parsed.source().equals(key)) {
+            parsed = new ParsedRollout(key, FORMAT.read(key).withRevision(key.modRevision()));
+            lastParsed = parsed;
+        }
+        return Optional.of(parsed.rollout());
     }
 
     /**
