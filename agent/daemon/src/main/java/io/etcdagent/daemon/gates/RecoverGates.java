@@ -427,7 +427,9 @@ public final class RecoverGates {
         }
         if (cause instanceof FailureCause.Stalled stalled) {
             return fail(
-                    "Diagnosis (" + DiagnosisId.MEMBER_STALLED.wireName() + "): " + stalled.description(), SHOW_STEPS);
+                    "Diagnosis (" + DiagnosisId.MEMBER_STALLED.wireName() + "): " + stalled.description()
+                            + " It may still catch up, or it may have writes that the cluster lacks.",
+                    SHOW_STEPS);
         }
         if (cause instanceof FailureCause.NotRecoverable notRecoverable) {
             return fail(

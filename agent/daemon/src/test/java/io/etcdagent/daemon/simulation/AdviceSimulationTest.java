@@ -13,6 +13,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Verdict;
 import java.net.URI;
@@ -20,6 +21,7 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -295,6 +297,17 @@ class AdviceSimulationTest {
             cluster.rollBackMajority();
             cluster.write(cluster.host1, 2 * LOST_WRITES);
             cluster.run(cluster.host3, "recover --yes", Outcome.REFUSED);
+        });
+    }
+
+    @Test
+    void survivorOfRollbackIsReplaced_deletingItsDataIsNotSuggested() {
+        assertRepaired(3, cluster -> {
+            cluster.rollBackMajority();
+            cluster.repair();
+            OperationView recovery = cluster.fixture.lastOperation(cluster.host3);
+            assertEquals(OperationKind.RECOVER, recovery.kind());
+            assertEquals(List.of(), Objects.requireNonNull(recovery.notice()).next());
         });
     }
 

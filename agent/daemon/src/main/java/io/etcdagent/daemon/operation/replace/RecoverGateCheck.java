@@ -72,6 +72,13 @@ final class RecoverGateCheck implements OperationGates {
         this.failureCause = failureCause;
     }
 
+    /** Returns a warning if the member was diagnosed as stalled, because its log may have diverged. */
+    Optional<String> stalledDataWarning() {
+        return failureCause instanceof FailureCause.Stalled
+                ? Optional.of("The old data of the stalled member may have writes that the cluster lacks. Keep it.")
+                : Optional.empty();
+    }
+
     @Override
     public List<GateView> dryRun(OperationRequest request) {
         HealthObservation observation = observer.observe();

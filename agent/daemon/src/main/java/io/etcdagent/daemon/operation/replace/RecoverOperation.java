@@ -120,7 +120,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             ClusterView cluster = observer.observeCluster();
             Optional<String> warning = previousCluster.isPresent() || rebuildDetector.isLocalNodeExcluded(cluster)
                     ? rebuildDetector.newerDataWarning(cluster)
-                    : Optional.empty();
+                    : gateCheck.stalledDataWarning();
             warning.ifPresent(run::reportProgress);
             blockStartIfEmpty();
             takeSnapshot();
