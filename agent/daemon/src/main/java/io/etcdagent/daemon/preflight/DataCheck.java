@@ -116,14 +116,16 @@ final class DataCheck {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
                 "etcd is blocked from starting by the directory " + data.inhibitorPath() + ". " + reason,
-                startBlockedRemedy(data, nextStart.unit(), cluster));
+                startBlockedRemedy(data, nextStart, cluster));
     }
 
-    private static List<NextStep> startBlockedRemedy(DataDirectory data, String unit, ClusterView cluster) {
+    private static List<NextStep> startBlockedRemedy(DataDirectory data, NextStart nextStart, ClusterView cluster) {
         NextStep join = MemberAdvice.joinStep(cluster.servingVoters());
-        if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER)) {
+        // A cluster that was restored to an earlier state lists the member again, and waits for it.
+        boolean listed = !cluster.isListStale() && isListed(nextStart, cluster);
+        if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER) && !listed) {
             return List.of(
-                    new NextStep("To retire this host", "systemctl disable --now " + ShellWords.quote(unit)).optional(),
+                    new NextStep("To retire this host", "systemctl disable --now " + ShellWords.quote(nextStart.unit())).optional(),
                     join.withPurpose("To rejoin the cluster"));
         }
         boolean hasPeers = members(cluster)
@@ -215,12 +217,13 @@ final class DataCheck {
 
     /** Returns whether this agent has ever seen its member, or the member list has an entry for this host. */
     private static boolean isKnownMember(NextStart nextStart, ClusterView cluster) {
+        return cluster.localId().isPresent() || nextStart.runningSettings().isPresent() || isListed(nextStart, cluster);
+    }
+
+    private static boolean isListed(NextStart nextStart, ClusterView cluster) {
         List<URI> urls =
                 nextStart.settings().urls("initial-advertise-peer-urls").value();
-        return cluster.localId().isPresent()
-                || nextStart.runningSettings().isPresent()
-                || members(cluster)
-                        .anyMatch(member -> member.peerUrls().stream().anyMatch(urls::contains));
+        return members(cluster).anyMatch(member -> member.peerUrls().stream().anyMatch(urls::contains));
     }
 
     /**

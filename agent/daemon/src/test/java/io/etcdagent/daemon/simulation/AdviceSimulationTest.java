@@ -417,6 +417,18 @@ class AdviceSimulationTest {
     }
 
     @Test
+    void clusterIsRolledBackToBeforeHostLeft() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost.DiskImage image1 = cluster.host1.saveDiskImage();
+            SimulatedHost.DiskImage image2 = cluster.host2.saveDiskImage();
+            cluster.run(cluster.host3, "leave", Outcome.SUCCEEDED);
+            cluster.host1.restoreDiskImage(image1);
+            cluster.host2.restoreDiskImage(image2);
+            cluster.fixture.settle();
+        });
+    }
+
+    @Test
     void clusterIsRolledBackToNoSpaceAlarm() {
         assertRepaired(3, cluster -> {
             assertTrue(cluster.fixture.clients.exceedQuota().isPresent());
