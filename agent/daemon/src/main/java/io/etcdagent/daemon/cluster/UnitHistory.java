@@ -63,7 +63,7 @@ public final class UnitHistory {
         }
 
         /** Returns whether the operation may currently be stopping or starting etcd. */
-        boolean isControllingUnit() {
+        public boolean isControllingUnit() {
             return state == OperationState.RUNNING
                     && PhaseRules.mayHaveStoppedEtcd(kind, phase)
                     && !isKeepingMemberDown();

@@ -181,7 +181,7 @@ final class NextSteps {
         long healthyVoters = otherMembers.stream()
                 .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
-        if (needsStop && isRunning(evidence) && !isNeededForQuorum(evidence, list) && !isAgentStartingEtcd(evidence)) {
+        if (needsStop && isRunning(evidence) && !isNeededForQuorum(evidence, list) && !wouldAgentUndoStop(evidence)) {
             steps.add(new NextStep("Stop etcd", "{stop}"));
         }
         if (cluster.servingVoters().isEmpty()) {
@@ -236,6 +236,14 @@ final class NextSteps {
                         && operation.phase() == Phase.VERIFY
                         && operation.kind() != OperationKind.REBUILD)
                 .isPresent();
+    }
+
+    /** Crash recovery also keeps etcd running, without advancing the phase of the interrupted restart. */
+    private static boolean wouldAgentUndoStop(Evidence evidence) {
+        return isAgentStartingEtcd(evidence)
+                || evidence.lastOperation()
+                        .filter(operation -> operation.kind() == OperationKind.RESTART && operation.isControllingUnit())
+                        .isPresent();
     }
 
     private static boolean isRunning(Evidence evidence) {

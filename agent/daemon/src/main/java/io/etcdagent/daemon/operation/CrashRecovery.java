@@ -164,6 +164,9 @@ final class CrashRecovery {
                 return notStarted.get();
             }
             running = running.withHoldDownReason(null);
+            if (node == null && lifecycle.isMemberRemoved()) {
+                abandon(running);
+            }
         }
         if (node == null) {
             return running != null && running.needsExplicitStart()
@@ -181,6 +184,13 @@ final class CrashRecovery {
         } catch (OperationStoreException e) {
             return new PendingWork.Cleanup(e.notice());
         }
+    }
+
+    /** Ends the operation of a removed member, which can never become healthy. A recovery takes over its record. */
+    private void abandon(OperationCheckpoint checkpoint) {
+        log.warn("Operation {} has failed, because the member was removed from the cluster", checkpoint.operationId());
+        timer.disarm();
+        store.tryWrite(checkpoint.withState(OperationState.FAILED));
     }
 
     private static String label(@Nullable LocalNode node) {

@@ -1,8 +1,10 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
@@ -54,6 +56,18 @@ public final class MemberLifecycle {
     /** Returns how long a member may take to pass the start gates before its operation fails. */
     public Duration verifyTimeout() {
         return verifyTimeout;
+    }
+
+    /** Returns whether a quorum confirms that the local member was removed from the cluster. May probe the members. */
+    boolean isMemberRemoved() {
+        ConfiguredMember configured = localEtcd.configuredMember().orElse(null);
+        if (configured == null || configured.lastKnownId().isEmpty()) {
+            return false;
+        }
+        ClusterView cluster = observer.observeCluster();
+        return !cluster.isListStale()
+                && !cluster.servingVoters().isEmpty()
+                && configured.findIn(cluster.members().orElseThrow()) instanceof ConfiguredMember.Membership.Removed;
     }
 
     public SafeStop newStop(OperationRun run, OperationGates gates) {

@@ -125,7 +125,8 @@ final class DataCheck {
         boolean listed = !cluster.isListStale() && isListed(nextStart, cluster);
         if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER) && !listed) {
             return List.of(
-                    new NextStep("To retire this host", "systemctl disable --now " + ShellWords.quote(nextStart.unit())).optional(),
+                    new NextStep("To retire this host", "systemctl disable --now " + ShellWords.quote(nextStart.unit()))
+                            .optional(),
                     join.withPurpose("To rejoin the cluster"));
         }
         boolean hasPeers = members(cluster)

@@ -428,6 +428,40 @@ class AdviceSimulationTest {
         });
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"REBOOT_LOCK", "RESTART"})
+    void memberIsRemovedWhileAgentKeepsStartingIt(OperationKind kind) {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            String id = host.data().orElseThrow().memberId().hex();
+            cluster.fixture.submit(host, OperationRequest.of(kind));
+            cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop");
+            host.powerOff();
+            cluster.shell.run(cluster.host2, "etcdctl member remove " + id);
+            host.powerOn();
+            cluster.fixture.settle();
+            assertEquals(
+                    OperationState.FAILED,
+                    host.checkpoints().lastOperation().orElseThrow().state());
+        });
+    }
+
+    @Test
+    void crashRecoveryKeepsStartingRolledBackMember() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.write(cluster.host2, LOST_WRITES);
+            cluster.fixture.settle();
+            cluster.fixture.settle();
+            cluster.fixture.submit(host, OperationRequest.of(OperationKind.RESTART));
+            assertTrue(cluster.fixture.awaitDuringOperation(host, host.unit()::isStopped, "the stop"));
+            cluster.lose(cluster.host2, cluster.host3);
+            host.restoreDataImage(image);
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
+        });
+    }
+
     @Test
     void clusterIsRolledBackToNoSpaceAlarm() {
         assertRepaired(3, cluster -> {
