@@ -69,6 +69,22 @@ public final class RebuildGates {
             return peers.stream().filter(filter).toList();
         }
 
+        /**
+         * Returns the IDs of the members that are in the local data but not in the agent's member list, which can be
+         * half a minute older. Data that lags behind the cluster is ignored, because its members may have been removed.
+         */
+        private List<String> findUnlistedMembers() {
+            MemberList list = observation.cluster().members().orElse(null);
+            if (list == null || wal instanceof WalState.NotUsed || lag.entries() > 0) {
+                return List.of();
+            }
+            return source.memberIds().stream()
+                    .filter(id -> list.members().stream()
+                            .noneMatch(member -> member.id().hex().equals(id)))
+                    .sorted()
+                    .toList();
+        }
+
         private int quorum() {
             return observation.cluster().members().map(MemberList::quorum).orElse((peers.size() + 1) / 2 + 1);
         }
@@ -244,6 +260,14 @@ public final class RebuildGates {
                     "These unreachable members may have accepted writes that this node has not received: "
                             + join(unresponsiveVoters, Peer::label) + ".",
                     "Start etcd on every host that still has its data. Override this gate only if the data on those hosts is lost, or if you intend to discard it.");
+        }
+        List<String> unlistedIds = context.findUnlistedMembers();
+        if (!unresponsiveVoters.isEmpty() && !unlistedIds.isEmpty()) {
+            return failWithOverride(
+                    GateId.MEMBERS_LOST,
+                    "The data has members that this agent has not seen: " + String.join(", ", unlistedIds)
+                            + ". They may be serving clients or have newer data.",
+                    "Run the rebuild on one of them. Override this gate only if they are permanently lost.");
         }
         return pass("The state of every other voter is known."
                 + (unresponsiveVoters.isEmpty()

@@ -110,6 +110,17 @@ class RebuildGatesTest {
     }
 
     @Test
+    void membersLost_dataHasMemberThatAgentHasNotSeen_suggestsOverride() {
+        overrideMembersLost = false;
+        cluster = ClusterFixture.of(2).readFails(1).unreachable(2);
+        peers = List.of(unresponsivePeer(DEAD));
+        assertPasses();
+
+        source = new DataSource("db", 41, 50, Set.of("abc"), Optional.empty(), Optional.empty());
+        assertSuggestsOverride(GateId.MEMBERS_LOST);
+    }
+
+    @Test
     void noQuorum_clusterHasQuorum_fails() {
         cluster = ClusterFixture.withFailedLocalMember(3);
 
