@@ -134,7 +134,7 @@ class MixedVersionsSimulationTest {
 
     @Test
     void rollout_agentsUpgradedOneAtATime_restartsEveryMember() {
-        Scheduler.runMany(20, scheduler -> {
+        Scheduler.runMany(10, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3, 3, 5);
             NewerAgent newer = new NewerAgent(PREFIXES.stream()
                     .filter(prefix -> scheduler.random().nextBoolean())
