@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -17,7 +18,7 @@ import java.util.concurrent.TimeUnit;
 /** Runs external commands synchronously. */
 public final class Commands {
 
-    private static final long TIMEOUT_SECONDS = 60;
+    private static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(60);
 
     private Commands() {}
 
@@ -57,11 +58,17 @@ public final class Commands {
      * @throws IllegalStateException if the command fails; the message includes the output
      */
     public static String run(List<String> command) {
+        return run(command, DEFAULT_TIMEOUT);
+    }
+
+    /** Like {@link #run(List)}, for a command that may need more than a minute on a busy machine. */
+    public static String run(List<String> command, Duration timeout) {
         try {
             Process process =
                     new ProcessBuilder(command).redirectErrorStream(true).start();
             process.getOutputStream().close();
-            CompletableFuture.delayedExecutor(TIMEOUT_SECONDS, TimeUnit.SECONDS).execute(process::destroyForcibly);
+            CompletableFuture.delayedExecutor(timeout.toSeconds(), TimeUnit.SECONDS)
+                    .execute(process::destroyForcibly);
             String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
             if (process.waitFor() != 0) {
                 throw new IllegalStateException(command + " exited with status " + process.exitValue() + ": " + output);

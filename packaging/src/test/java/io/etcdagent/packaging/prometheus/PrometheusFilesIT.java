@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -41,6 +42,9 @@ class PrometheusFilesIT {
     private static final Path RULE_TESTS = Path.of("src/test/prometheus/etcd-agent.rules.test.yml");
 
     private static final Path INCIDENT_TESTS = RULE_TESTS.resolveSibling("incidents.test.yml");
+
+    /** A file of rule tests takes about 15 seconds of CPU time. */
+    private static final Duration PROMTOOL_TIMEOUT = Duration.ofMinutes(4);
 
     private static final String RUNBOOK_URL = "file:///usr/share/doc/etcd-agent/runbook.md#";
 
@@ -307,6 +311,6 @@ class PrometheusFilesIT {
                 "promtool is not installed: apt-get install prometheus");
         List<String> command = new ArrayList<>(List.of("promtool"));
         command.addAll(List.of(arguments));
-        Commands.run(command);
+        Commands.run(command, PROMTOOL_TIMEOUT);
     }
 }

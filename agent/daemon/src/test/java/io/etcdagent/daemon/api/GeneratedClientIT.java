@@ -10,6 +10,7 @@ import io.etcdagent.testkit.TestAgents;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -23,6 +24,8 @@ final class GeneratedClientIT {
 
     private static final String GENERATOR = "openapi-python-client";
 
+    private static final Duration GENERATOR_TIMEOUT = Duration.ofMinutes(3);
+
     /** Contains the assertions. */
     private static final String SCRIPT = "src/test/python/use_generated_client.py";
 
@@ -32,13 +35,15 @@ final class GeneratedClientIT {
         Path document = Files.writeString(directory.resolve("openapi.yaml"), AgentRoutes.openApi());
         // The default hooks only format the generated code.
         Path config = Files.writeString(directory.resolve("config.yaml"), "post_hooks: []\n");
-        Commands.run(List.of(
-                generator.toString(),
-                "generate",
-                "--meta=none",
-                "--path=" + document,
-                "--config=" + config,
-                "--output-path=" + directory.resolve("agent_client")));
+        Commands.run(
+                List.of(
+                        generator.toString(),
+                        "generate",
+                        "--meta=none",
+                        "--path=" + document,
+                        "--config=" + config,
+                        "--output-path=" + directory.resolve("agent_client")),
+                GENERATOR_TIMEOUT);
 
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(1))) {
             TestAgent agent = agents.get(0);
