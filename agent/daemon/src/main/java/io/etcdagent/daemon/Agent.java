@@ -170,8 +170,8 @@ final class Agent implements AutoCloseable {
     }
 
     /**
-     * Starts the agent. The control socket is opened first, because an agent that cannot be controlled must not stop or
-     * start etcd.
+     * Starts the agent. The control socket is opened first, because the agent must not stop or start etcd unless
+     * operators can control it.
      */
     void start() throws IOException, UnitException {
         tlsListener = config.tlsListener()

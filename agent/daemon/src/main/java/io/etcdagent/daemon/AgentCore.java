@@ -53,7 +53,7 @@ import java.util.function.Supplier;
  * The components that decide when a member is stopped and started: {@link ClusterServices} (health checks, restart
  * lock, disruption record, agent registry), operations and rollouts.
  *
- * <p>The daemon and the simulation both use this class, so the simulation tests the shipped wiring, timeouts, and
+ * <p>The daemon and the simulation both use this class, so the simulation tests the production wiring, timeouts, and
  * startup and shutdown order.
  */
 public final class AgentCore implements AutoCloseable {
@@ -310,7 +310,8 @@ public final class AgentCore implements AutoCloseable {
     public void close() {
         defragmentScheduler.ifPresent(DefragmentScheduler::close);
         rollouts.close();
-        // Operations are closed before the workers: they may still have to start etcd, and the backup disk can hang.
+        // Close the operations first, because they may still have to start etcd and a worker can block on a hung backup
+        // disk.
         operations.close();
         extension.closeWorkers();
         cluster.registry().close();

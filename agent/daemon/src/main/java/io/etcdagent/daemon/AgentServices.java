@@ -53,7 +53,7 @@ public final class AgentServices {
      * Creates all components and loads their saved state. Nothing runs until the {@linkplain #core core} is started.
      *
      * @param supervised whether systemd restarts the agent after it exits
-     * @param listenerError returns the problem of the TLS listener, for the health report
+     * @param listenerError returns the TLS listener's error, if any, for the health report
      */
     public AgentServices(
             ConfigTracker configTracker,
@@ -199,12 +199,12 @@ public final class AgentServices {
                 unit.mainPid(), view.localId().flatMap(view::status).isPresent(), onDemand);
     }
 
-    /** Returns the reason if the agent has to restart before it can run the operation, and initiates that restart. */
+    /** Requests an agent restart if the operation requires one, and returns the reason for the restart. */
     private Optional<String> restartIfOutdated(OperationKind kind) {
         try {
             updateConfig(host.unit().state(), true);
         } catch (UnitException e) {
-            // The gates of the operation report this.
+            // The operation's gates report this error.
             log.debug("Cannot read the state of {}: {}", host.unit().name(), e.getMessage());
         }
         return selfRestart.checkBefore(kind);
@@ -215,7 +215,7 @@ public final class AgentServices {
         return configTracker.current().member().flatMap(member -> member.describeNameMismatch(respondingMember));
     }
 
-    /** Returns the problems of this agent that a health check of the members does not reveal. */
+    /** Returns the local problems that the member health checks do not detect. */
     private List<Notice> localProblems() {
         Stream<String> problems = Stream.of(
                         cluster.latestView().localMember().flatMap(member -> describeMismatch(member)),
@@ -228,9 +228,9 @@ public final class AgentServices {
     }
 
     /**
-     * Returns the change if etcd already runs with peer URLs that the member list lacks. Such a member looks healthy
-     * because it still dials its peers. However, it cannot receive a snapshot or reach a second member in the same
-     * state.
+     * Returns the peer URL change if etcd is running with peer URLs that are not in the member list. The member appears
+     * healthy because it still dials its peers, but it cannot receive a snapshot or reach another member whose peer URL
+     * is also outdated.
      */
     private Optional<PeerUrlChange> findOutdatedPeerUrl() {
         ClusterView view = cluster.latestView();
@@ -246,7 +246,7 @@ public final class AgentServices {
         return PeerUrlChange.find(member, configured.settings()).filter(change -> !change.isPossibleAlias());
     }
 
-    /** Returns whether an operation is running, which the next agent process would have to resume after an exit. */
+    /** Returns whether an operation is running. If the agent exited now, the next process would have to resume it. */
     private boolean isOperationRunning() {
         return core.operations().current().isPresent();
     }

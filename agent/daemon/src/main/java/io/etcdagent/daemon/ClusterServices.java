@@ -34,8 +34,9 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
- * The health checks and the coordination with other agents through etcd. Created before {@link AgentCore}, which starts
- * and closes it, because the host monitors depend on these services and the operations depend on the monitors.
+ * The health checks and the coordination with other agents through etcd. {@link AgentCore} starts and closes these
+ * services. They are created separately because the host monitors depend on them, and the core's operations depend on
+ * the monitors.
  */
 public final class ClusterServices {
 
@@ -132,8 +133,8 @@ public final class ClusterServices {
     }
 
     /**
-     * Returns the client for the agents' own keys. It tries the local member last, because the agent may have stopped
-     * it.
+     * Returns the client for the agents' own keys. The client tries the local member last, because the agent may have
+     * stopped that member.
      */
     public EtcdFailover coordinationClient() {
         return coordinationClient;
@@ -148,14 +149,18 @@ public final class ClusterServices {
     public ClusterView latestView() {
         return health.latest().cluster();
     }
-    /** Switches the agent to the given cluster, or to none. Blocks until the next health check has completed. */
+
+    /**
+     * Switches the agent to the given cluster, or clears the member list if {@code members} is empty. Blocks until the
+     * next health check has completed.
+     */
     void switchTo(Optional<PersistedMembers> members) {
         probe.reset(members);
         health.refreshOrUnknown();
         sharedState.reconnect();
     }
 
-    /** Returns the disruption record of a cluster that the agent may not have switched to. */
+    /** Returns the disruption record of the given cluster, which need not be the agent's current cluster. */
     DisruptionRecord disruptionRecordOf(ClusterView cluster) {
         List<EtcdConnection> connections = cluster.observations().stream()
                 .filter(observation ->

@@ -16,9 +16,9 @@ import java.util.function.Supplier;
  *
  * @param endpointSource returns the current client URL of the local member
  * @param memberSource returns the local member according to etcd's current configuration, without an ID, or empty if
- *     that could not be read
+ *     the configuration could not be read
  * @param gateTimeout how long a rollout waits for a failed gate to pass
- * @param defragmentWindow when members may be defragmented automatically, or empty for never
+ * @param defragmentWindow when members may be defragmented automatically, or empty if that is disabled
  */
 public record CoreConfig(
         Keys keys,

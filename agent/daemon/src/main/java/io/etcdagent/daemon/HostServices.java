@@ -46,8 +46,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.LongSupplier;
 
 /**
- * The services that inspect the host and its disks: rollback and split-brain
- * detection, node checks, diagnosis and backups. {@link AgentCore} starts and closes them.
+ * The services that inspect the host and its disks: rollback and split-brain detection, node checks, diagnosis and
+ * backups. {@link AgentCore} starts and closes them.
  */
 final class HostServices implements AgentCore.Extension {
 
@@ -251,7 +251,7 @@ final class HostServices implements AgentCore.Extension {
                 config.member().map(member -> member.settings().dataDirectory().value()));
     }
 
-    /** Returns the quota of the running etcd, falling back to the one that is currently configured. */
+    /** Returns the quota of the running etcd, falling back to the configured quota. */
     private OptionalLong quota() {
         OptionalLong runningQuota = nodeMonitor.currentQuota();
         if (runningQuota.isPresent()) {

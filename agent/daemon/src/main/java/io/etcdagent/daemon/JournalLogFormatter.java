@@ -55,7 +55,7 @@ final class JournalLogFormatter extends Formatter {
         if (thrown != null) {
             StringWriter trace = new StringWriter();
             thrown.printStackTrace(new PrintWriter(trace));
-            // Indented, because an exception message can also contain line breaks.
+            // Indent the stack trace, so that a multi-line exception message cannot be mistaken for a log record.
             trace.toString().lines().forEach(text -> appendLine(lines, prefix + "  ", text.replace("\t", "    ")));
         }
         return lines.toString();

@@ -109,7 +109,7 @@ public final class Main {
                 out.println("etcd-agent " + version());
                 yield 0;
             }
-            // This check reports what the agent can read, so it gets no files that the agent does not get.
+            // This check reports what the agent can read, so it must not have access to additional files.
             case "--check-config" -> main.runCheck(main::checkConfig, /* exportsUnitFiles= */ false);
             case "--check-start" -> main.runCheck(main::checkStart, /* exportsUnitFiles= */ true);
             case "--data-paths" -> main.runCheck(main::printDataPaths, /* exportsUnitFiles= */ true);
@@ -140,8 +140,8 @@ public final class Main {
     }
 
     /**
-     * Runs a check with the settings of the service, overridden by the environment of this process. Root leaves it to a
-     * child process that runs as etcd's user.
+     * Runs a check with the settings of the service, overridden by the environment of this process. When run as root,
+     * delegates the check to a child process that runs as etcd's user.
      */
     private int runCheck(ToIntFunction<ConfigReport> check, boolean exportsUnitFiles) {
         Path file = platform.defaultsFile();
@@ -182,8 +182,8 @@ public final class Main {
     }
 
     /**
-     * Runs the preflight check for the rescue timer. Only {@link #EXIT_UNSAFE_START} blocks the timer, which must
-     * still start etcd after any other failure.
+     * Runs the preflight check for the rescue timer. Only {@link #EXIT_UNSAFE_START} prevents the timer from starting
+     * etcd. The timer must still start etcd after any other failure.
      */
     private int checkStart(ConfigReport report) {
         if (report.config().isEmpty()) {
@@ -273,7 +273,7 @@ public final class Main {
                             },
                             "shutdown"));
             agent.start();
-            // On a signal, the shutdown hook ends the process instead.
+            // Blocks until a restart is requested. On a signal, the shutdown hook terminates the process.
             log.warn("{} Exiting so that systemd restarts the agent.", agent.awaitRestartRequest());
         } catch (IOException | UnitException e) {
             err.println(errorPrefix + e.getMessage());

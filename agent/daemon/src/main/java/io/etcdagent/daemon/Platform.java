@@ -54,7 +54,7 @@ public class Platform {
         return Path.of("/etc/default/etcd-agent");
     }
 
-    /** Returns the file of the key that authenticates rollouts with a hook. */
+    /** Returns the path of the cluster key, which authenticates rollouts that run a hook. */
     protected Path clusterKeyFile() {
         return ClusterKey.FILE;
     }
@@ -64,7 +64,7 @@ public class Platform {
         return discovery().discover(unit);
     }
 
-    /** Reads the command and settings of the unit's next start. The caller may run its program. */
+    /** Reads the command and settings of the unit's next start. Callers may execute the program in that command. */
     protected NextStart readNextStart(UnitName unit) throws UnitException {
         NextStart nextStart = discovery().readNextStart(unit);
         // The unit's user may have changed since etcd-agent-adapt ran, and may be able to replace the program.
@@ -77,10 +77,11 @@ public class Platform {
     }
 
     /**
-     * Repeats the current command as etcd's user if this process runs as root and etcd does not. Otherwise returns
-     * empty.
+     * Reruns the current command as etcd's user if this process runs as root and etcd runs as another user. Otherwise,
+     * returns empty.
      *
-     * @param exportsUnitFiles whether the command also gets the unit's environment files that only root can read
+     * @param exportsUnitFiles whether to pass the unit's environment files to the command, even if only root can read
+     *     them
      */
     Optional<Command.Result> rerunAsEtcdUser(UnitName unit, boolean exportsUnitFiles)
             throws IOException, SystemdException {
@@ -95,7 +96,7 @@ public class Platform {
         return UnprivilegedCheck.run(service, System.getenv(), files);
     }
 
-    /** Assumes root if the user is unknown. */
+    /** Returns whether this process runs as root. Returns true if the user cannot be determined. */
     private static boolean isRoot() {
         try {
             return ReadAccess.effectiveUid() == 0;
@@ -132,7 +133,10 @@ public class Platform {
         return "systemd";
     }
 
-    /** Called once at startup, before the first health check. Does nothing here, because systemd starts etcd at boot. */
+    /**
+     * Called once at startup, before the first health check. The default implementation does nothing, because systemd
+     * starts etcd at boot.
+     */
     void initializeUnit(EtcdUnit unit, OperationStore operationStore, UnitHistory history) throws UnitException {}
 
     /** Creates the hooks that run while etcd is stopped. */

@@ -15,8 +15,9 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * Repeats the command line of this process as the user of the etcd unit. The checks read state files, etcd's data and
- * its config file, and run its binary. etcd's user may control all of them, so root must not do that itself.
+ * Reruns the current command as the user of the etcd unit. The checks read state files, etcd's data and its config
+ * file, and execute the etcd binary. etcd's user may be able to modify all of these files, so the checks must not run
+ * as root.
  */
 final class UnprivilegedCheck {
 
@@ -50,7 +51,7 @@ final class UnprivilegedCheck {
         return Optional.of(new Command(argv, TIMEOUT, Optional.of(childEnvironment), Optional.of(Path.of("/"))).run());
     }
 
-    /** Returns the options of setpriv(1) for the user and groups that systemd gives the unit. */
+    /** Returns the setpriv(1) options that select the user and groups that the unit runs as. */
     private static List<String> credentialOptions(ServiceDefinition service) throws IOException {
         String defaultGroup = lookUp("--group", service.user());
         String group = service.group().isEmpty() ? defaultGroup : service.group();
@@ -70,7 +71,7 @@ final class UnprivilegedCheck {
         return result.stdout().strip();
     }
 
-    /** Works for both the native binary and the JVM. */
+    /** Returns the command line of this process, whether it is the native binary or a JVM. */
     private static List<String> currentCommandLine() throws IOException {
         // Each argument is terminated by NUL.
         List<String> argv = new ArrayList<>(

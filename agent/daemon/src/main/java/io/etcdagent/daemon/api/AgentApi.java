@@ -79,8 +79,8 @@ public record AgentApi(
         HealthReport health();
 
         /**
-         * Returns a report based on a check that started after this call, or the latest report if that takes more than
-         * a few seconds.
+         * Returns a report based on a check that started after this call, or the latest report if the check takes more
+         * than a few seconds.
          */
         HealthReport freshHealth();
 

@@ -109,7 +109,7 @@ public final class AgentRoutes {
                 events(
                         Routes.ROLLOUT_EVENTS,
                         request -> new Response.Events<RolloutView>(agent.rollouts()::followRollout)),
-                // The first match wins, so these must follow the routes of the current rollout.
+                // The first matching route wins, so the routes by ID must follow the routes for the current rollout.
                 get(ROLLOUT_BY_ID, request -> agent.rollouts().rollout(request.pathVariable("id"))),
                 events(ROLLOUT_BY_ID + Routes.EVENTS, this::rolloutEvents),
                 get(Routes.BACKUPS, request -> agent.backups().get()),
@@ -189,7 +189,7 @@ public final class AgentRoutes {
         return document(report.verdict() == Verdict.UNAVAILABLE ? 503 : 200, report);
     }
 
-    /** Fails unless this node is ready. A stale report counts as not ready, regardless of its verdict. */
+    /** Fails unless this node is ready. A stale report is treated as not ready, regardless of its verdict. */
     private String readiness() throws ApiException {
         HealthReport report = agent.health().health();
         NodeHealth node = report.node();
@@ -215,13 +215,18 @@ public final class AgentRoutes {
         return accepted(operation, Routes.operation(operation.id()), body.dryRun());
     }
 
-    /** A dry run ignores its key, so that a client can send the same key with the real request. */
+    /**
+     * Returns the idempotency key. The key of a dry run is ignored, so that a client can reuse it for the real request.
+     */
     private static Optional<IdempotencyKey> idempotencyKey(Request request, Record body, boolean dryRun)
             throws ApiException {
         return RequestParser.parseIdempotencyKey(request, body).filter(key -> !dryRun);
     }
 
-    /** A dry run has no Location, so that a client cannot mistake it for a change that has started. */
+    /**
+     * Returns a 202 response. The Location header is omitted for a dry run, so that a client cannot mistake it for a
+     * real change.
+     */
     private static Response accepted(Record resource, String location, boolean dryRun) {
         Response.Document response = document(202, resource);
         return dryRun ? response : response.withHeader("Location", location);

@@ -64,7 +64,7 @@ public final class HealthApi implements AgentApi.Health {
     /** If a preflight takes longer, the report contains the previous result. */
     private static final Duration PREFLIGHT_TIMEOUT = Duration.ofSeconds(1);
 
-    /** Limits the requests that wait for a refresh, so that worker threads remain for other requests. */
+    /** Limits the number of requests waiting for a refresh, so that they cannot exhaust the worker threads. */
     private final Semaphore refreshPermits = new Semaphore(2);
 
     private final HealthMonitor monitor;
@@ -88,7 +88,7 @@ public final class HealthApi implements AgentApi.Health {
      * Creates an instance.
      *
      * @param staleAfter how long a cached "no disruption record" result remains valid while reads fail
-     * @param nodeWarnings supplies local problems that probing the members does not reveal, each with its remedy
+     * @param nodeWarnings supplies local problems that the member probes do not detect, each with its remedy
      * @param invalidValues supplies the invalid values in etcd, each with the step that removes it
      */
     public HealthApi(
@@ -149,8 +149,8 @@ public final class HealthApi implements AgentApi.Health {
                 : null;
 
         Optional<CheckView> otherCluster = clusters.check(report.node().unit().name());
-        // With two clusters, the record and the rollout may name a host that now belongs to the other one. Without a
-        // cluster, they are left over from a join that was undone.
+        // If a second cluster exists, the disruption record and the rollout may refer to a host that now belongs to it.
+        // If this node has no cluster, they are left over from a join that was rolled back.
         boolean obsolete = otherCluster.isPresent() || report.cluster().id() == null;
         return new HealthReport(
                 report.cluster(),
@@ -158,7 +158,7 @@ public final class HealthApi implements AgentApi.Health {
                 report.node(),
                 disruption,
                 rollout,
-                // Not passed to the monitor, whose verdicts already account for other clusters.
+                // The otherCluster check is added only here, because the verdicts already account for it.
                 Stream.concat(checks.stream(), otherCluster.stream()).toList(),
                 Stream.concat(
                                 (obsolete ? report.next() : nextSteps(report, disruption, rollout)).stream(),
@@ -276,8 +276,8 @@ public final class HealthApi implements AgentApi.Health {
     }
 
     /**
-     * Returns the reason why the cluster is degraded by a disruption record, or empty if it is not. A record blocks all
-     * other restarts, so it degrades the cluster even if every member is healthy.
+     * Returns the reason if a disruption record degrades the cluster. A record blocks all other restarts, so it
+     * degrades the cluster even if every member is healthy.
      */
     static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
         CachedDisruption.State state = cached.state();
@@ -288,7 +288,7 @@ public final class HealthApi implements AgentApi.Health {
         } else if (state instanceof CachedDisruption.State.Unsupported unsupported) {
             notice = Notice.of("A member may be down for maintenance.").withDetail(unsupported.reason());
         } else if (cached.failure().isEmpty() || cached.age().compareTo(staleAfter) <= 0) {
-            // Tolerate a brief read failure: it is retried immediately, and member health is reported separately.
+            // Tolerate a brief read failure. The read is retried immediately, and member health is reported separately.
             return Optional.empty();
         } else {
             notice = Notice.of("Cannot determine whether a member is down for maintenance.");

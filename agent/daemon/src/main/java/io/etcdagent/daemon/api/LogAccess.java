@@ -10,8 +10,8 @@ import io.etcdagent.protocol.OperationEvent;
 import java.util.List;
 
 /**
- * Withholds etcd's log and the output of hooks from callers without the role {@code inspect}. Both can contain keys and
- * secrets. Only diagnoses and operation events carry them, and only in the fields that are replaced here.
+ * Withholds etcd's log and the output of hooks from callers without the {@code inspect} role. Both can contain keys and
+ * secrets. They appear only in diagnoses and operation events, in the fields that this class redacts.
  */
 final class LogAccess {
 

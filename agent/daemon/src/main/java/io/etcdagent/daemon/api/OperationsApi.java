@@ -80,8 +80,8 @@ public final class OperationsApi implements AgentApi.Operations {
 
     /**
      * Fails fast if the operation would be refused by its gates. The request is admitted if another agent holds the
-     * restart lock, because that agent's operation is the likely cause of any failure. It is also admitted if the check
-     * times out, because the operation evaluates the gates itself.
+     * restart lock, because that agent's operation is the likely cause of any gate failure. The request is also
+     * admitted if the check times out, because the operation evaluates the gates itself.
      */
     private void checkGates(OperationRequest request) throws ApiException {
         if (request.dryRun() || !operations.hasAdmissionGates(request)) {

@@ -37,7 +37,7 @@ final class RequestParser {
     private static final Pattern IDEMPOTENCY_KEY = Pattern.compile("[\\x21-\\x7e]{1,128}");
     private static final Pattern ENDPOINT = Pattern.compile("https?://[\\w.:\\[\\]-]{1,260}");
 
-    /** Stands for the reason in the help and the manual pages. */
+    /** The placeholder for the reason in the help text and the man pages. */
     private static final String REASON_PLACEHOLDER = "TEXT";
 
     private static final double MAX_SETTLE_SECONDS = (double) FieldRules.MAX_SETTLE_TIME.toSeconds();

@@ -136,7 +136,10 @@ public final class RolloutsApi implements AgentApi.Rollouts {
             update(rollout, true);
         }
 
-        /** Like {@link #send}, but completes the stream without sending a rollout that has replaced this one. */
+        /**
+         * Like {@link #send}, but if the rollout has been replaced, completes the stream without sending the new
+         * rollout.
+         */
         void sendUnlessReplaced(RolloutView rollout) {
             update(rollout, rollout.id().equals(id));
         }

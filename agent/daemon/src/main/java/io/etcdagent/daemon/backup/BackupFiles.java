@@ -46,9 +46,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Manages the backup files on this node.
  *
- * <p>Invariant: a file is renamed to its final name only after it has been verified. A backup is deleted only right
- * after a newer backup of the same cluster, with at least the same revision, has been verified. A backup that is later
- * found to be corrupt is renamed, never deleted.
+ * <p>Invariant: a file is renamed to its final name only after it has been verified. A backup is deleted only
+ * immediately after a newer backup of the same cluster, with at least the same revision, has been verified. A backup
+ * that is later found to be corrupt is renamed, never deleted.
  */
 public class BackupFiles {
 
@@ -95,7 +95,7 @@ public class BackupFiles {
     /**
      * Creates an instance without accessing the directory.
      *
-     * @param host the name of this host, because several hosts may share the directory
+     * @param host the host name, which is part of the temporary file name because hosts may share the directory
      */
     public BackupFiles(Path directory, String host, Retention retention, ProcessLauncher launcher, Time time) {
         this.directory = directory;
@@ -142,8 +142,8 @@ public class BackupFiles {
     }
 
     /**
-     * Returns why a backup of the given size cannot be created now, or empty if it can. Creates the directory if
-     * necessary, but never deletes backups to free space.
+     * Returns the reason if a backup of the given size cannot be created now. Creates the directory if necessary, but
+     * never deletes backups to free space.
      */
     public Optional<String> blocker(long bytes) {
         try {
@@ -184,8 +184,8 @@ public class BackupFiles {
      *
      * @param expectedId the member whose data the backup must contain
      * @param deleteExpired whether to apply the retention policy afterwards
-     * @param onProgress called whenever data arrives; the verification follows the last call
-     * @throws SnapshotException if the backup fails or is corrupt; {@link #deleteTempFiles} cleans up after that
+     * @param onProgress called whenever data arrives. Verification starts after the last call
+     * @throws SnapshotException if the backup fails or is corrupt. Call {@link #deleteTempFiles} to clean up
      */
     public Backup create(
             EtcdConnection member, MemberId expectedId, boolean deleteExpired, Consumer<TransferProgress> onProgress)
@@ -218,9 +218,9 @@ public class BackupFiles {
     }
 
     /**
-     * Leaves the page cache to etcd, whose database is memory-mapped. Java cannot call posix_fadvise(2), but dd can. A
-     * new backup is evicted only after its verification, whose random reads would otherwise compete with etcd for the
-     * disk.
+     * Evicts the file from the page cache, which etcd needs for its memory-mapped database. Uses dd because Java cannot
+     * call posix_fadvise(2). A new backup is evicted only after it has been verified, so that the random reads of the
+     * verification do not compete with etcd for disk I/O.
      */
     private void evictFromPageCache(Path file) {
         try {
@@ -282,7 +282,8 @@ public class BackupFiles {
     }
 
     /**
-     * Deletes only backups that exceed both the count and the age, so that a wrong clock cannot empty the directory.
+     * Deletes only backups that exceed both the count limit and the age limit, so that an incorrect clock cannot cause
+     * all backups to be deleted.
      */
     private void deleteExpired(Backup latest, EtcdConnection member) {
         try {

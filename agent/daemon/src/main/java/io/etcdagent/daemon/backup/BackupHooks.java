@@ -23,8 +23,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Runs the hooks that copy backups to other storage. All executables in the directory run sequentially after each
- * backup and after each agent start, and a failed hook is retried until it succeeds. Hooks take no file name: each
- * copies whatever it has not copied yet, so a late or repeated run is harmless.
+ * backup and after each agent start, and a failed hook is retried until it succeeds. Hooks are not passed a file name.
+ * Each hook copies all backups that it has not copied yet, so a late or repeated run is harmless.
  *
  * <p>Not thread-safe, except for {@link #lastError}.
  */
@@ -128,8 +128,8 @@ public final class BackupHooks {
     }
 
     /**
-     * Checks the file mode rather than the agent's own access: hooks run as root, and one that contains a password may
-     * be accessible only to root.
+     * Returns whether the file is a hook. Checks the file mode rather than the agent's own access, because hooks run as
+     * root and may be accessible only to root if they contain a password.
      */
     private static boolean isHook(Path file) {
         try {

@@ -65,8 +65,8 @@ import org.slf4j.LoggerFactory;
  * <p>The agents coordinate through two etcd keys. The first describes the latest backup, whose age each agent measures
  * with its own monotonic clock. The second is the claim. When a backup is due, an agent creates the claim in a
  * transaction that succeeds only if no claim exists and the latest backup is unchanged. The claim is attached to the
- * agent's registry lease, so another agent takes over if the holder dies. A lost claim causes one extra backup, which
- * is harmless.
+ * agent's registry lease, so another agent takes over if the holder dies. Losing the claim causes one extra backup,
+ * which is harmless.
  */
 public final class Backups implements AutoCloseable {
 
@@ -120,18 +120,18 @@ public final class Backups implements AutoCloseable {
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
     /**
-     * Longer than any snapshot and its verification take. An agent that holds a claim for longer is presumably blocked
-     * on a hung disk.
+     * An upper bound on the time to take and verify a snapshot. An agent that holds a claim for longer is presumably
+     * blocked on a hung disk.
      */
     private static final Duration MAX_CLAIM_AGE = Duration.ofHours(3);
 
-    /** Limits an age that is derived from a value in etcd, so that it fits the monotonic clock. */
+    /** Caps the backup age derived from etcd, so that it does not overflow when converted to nanoseconds. */
     private static final Duration MAX_AGE = Duration.ofDays(10 * 365);
 
-    /** The number of followers that take turns. See {@link #rank}. */
+    /** The number of followers that alternate in creating backups. See {@link #rank}. */
     private static final int ALTERNATING_MEMBERS = 2;
 
-    /** The number of intervals after which a follower that has missed its turns stops trusting the keys in etcd. */
+    /** The number of intervals without a local backup after which a follower ignores the backup keys in etcd. */
     private static final int MAX_MISSED_INTERVALS = 4;
 
     /**
@@ -160,7 +160,7 @@ public final class Backups implements AutoCloseable {
     /** The result of the last directory scan, so that requests never block on a hung disk. */
     private volatile List<Backup> backups = List.of();
 
-    /** Why this node cannot create a backup. Set only if backups are scheduled. */
+    /** The reason that this node cannot create a backup. Set only if backups are scheduled. */
     private volatile @Nullable String blocker;
 
     private volatile @Nullable String lastError;
@@ -168,7 +168,7 @@ public final class Backups implements AutoCloseable {
     /** Set while the latest backup on this node has a lower revision than an older one. */
     private volatile @Nullable String revisionWarning;
 
-    /** Set after a backup that was created because this node had missed its turns, until its next regular backup. */
+    /** Set when this node forces a backup after missing too many intervals. Cleared by its next regular backup. */
     private volatile @Nullable String scheduleWarning;
 
     /** The latest on-demand backup or verification. While it is running, only the loop thread modifies this field. */
@@ -184,11 +184,11 @@ public final class Backups implements AutoCloseable {
     // Used only by the loop thread.
     private Deadline nextAttempt;
 
-    /** The time at which a backup became due and unclaimed. The rank delay counts from here. */
+    /** The time at which a backup became due and unclaimed. The rank delay is measured from this time. */
     private OptionalLong unclaimedSinceNanos = OptionalLong.empty();
 
-    /** For how long this node has been one of the alternating members since its last backup. */
-    private Duration timeWithoutTurn = Duration.ZERO;
+    /** The time that this node has spent in the backup rotation since its last backup. */
+    private Duration timeWithoutBackup = Duration.ZERO;
 
     private long lastPollNanos;
     private long lastReadNanos;
@@ -260,8 +260,8 @@ public final class Backups implements AutoCloseable {
             log.warn("Backups are blocked on this node: {}", currentBlocker);
         }
         blocker = currentBlocker;
-        if (hasMissedTurns(interval) && nextAttempt.isExpired()) {
-            backUpOutOfTurn(interval);
+        if (hasMissedIntervals(interval) && nextAttempt.isExpired()) {
+            forceBackup(interval);
             return POLL_INTERVAL;
         }
         Optional<KeyValue> claim;
@@ -302,24 +302,24 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
-     * Returns whether this node should have created a backup long ago. This does not depend on the backup keys, so forging them
-     * cannot stop the backups.
+     * Returns whether this node has missed too many backup intervals. The result does not depend on the backup keys, so
+     * forged keys cannot prevent backups.
      */
-    private boolean hasMissedTurns(Duration interval) {
+    private boolean hasMissedIntervals(Duration interval) {
         long nowNanos = time.nanos();
         long elapsedNanos = nowNanos - lastPollNanos;
         lastPollNanos = nowNanos;
-        int rank = turn(cluster.get()).orElse(ALTERNATING_MEMBERS);
+        int rank = preferredRank(cluster.get()).orElse(ALTERNATING_MEMBERS);
         if (rank >= ALTERNATING_MEMBERS || blocker != null) {
             scheduleWarning = null;
             return false;
         }
-        timeWithoutTurn = timeWithoutTurn.plusNanos(elapsedNanos);
+        timeWithoutBackup = timeWithoutBackup.plusNanos(elapsedNanos);
         // Adding the rank keeps the followers from creating their backups at the same time.
-        return timeWithoutTurn.compareTo(interval.multipliedBy((long) MAX_MISSED_INTERVALS + rank)) > 0;
+        return timeWithoutBackup.compareTo(interval.multipliedBy((long) MAX_MISSED_INTERVALS + rank)) > 0;
     }
 
-    private void backUpOutOfTurn(Duration interval) {
+    private void forceBackup(Duration interval) {
         String warning = "This node was skipped for " + MAX_MISSED_INTERVALS + " intervals and now creates backups out"
                 + " of turn. Unless on-demand backups have taken their place, the keys under " + keys.backups()
                 + " are forged.";
@@ -330,8 +330,8 @@ public final class Backups implements AutoCloseable {
 
     /**
      * Returns the position of the local member among the backup candidates, or empty if it may lack data. The member
-     * that created the last backup follows the others of its {@linkplain #priority priority}, so that backups are spread
-     * across disks.
+     * that created the last backup is ranked last among members of equal {@linkplain #priority priority}, so that
+     * backups are spread across disks.
      *
      * @param lastMemberId the hexadecimal ID of the member that created the last backup
      */
@@ -339,8 +339,10 @@ public final class Backups implements AutoCloseable {
         return localPosition(cluster, candidates(cluster, lastMemberId).stream());
     }
 
-    /** Returns the rank of the local member if it has a regular turn, which only the preferred candidates have. */
-    private static OptionalInt turn(ClusterView cluster) {
+    /**
+     * Returns the rank of the local member among the highest-priority candidates, or empty if it is not one of them.
+     */
+    private static OptionalInt preferredRank(ClusterView cluster) {
         List<MemberObservation> candidates = candidates(cluster, Optional.empty());
         return localPosition(
                 cluster,
@@ -367,7 +369,8 @@ public final class Backups implements AutoCloseable {
 
     /**
      * Returns a lower number for a better candidate. Followers precede the leader, which has the highest load. A member
-     * whose rollback is only claimed comes last, but is not excluded, so that forged claims cannot stop the backups.
+     * with an unconfirmed rollback claim is ranked last but not excluded, so that forged claims cannot prevent
+     * backups.
      */
     private static int priority(ClusterView cluster, MemberObservation candidate) {
         boolean claimed =
@@ -382,7 +385,7 @@ public final class Backups implements AutoCloseable {
         return position < 0 ? OptionalInt.empty() : OptionalInt.of(position);
     }
 
-    /** Treats an invalid record as absent, so that a backup is due and replaces it. */
+    /** Updates the cached backup. An invalid record is treated as absent, so that a new backup replaces it. */
     private void updateCache(Optional<KeyValue> stored) {
         Duration sinceLastRead = Duration.ofNanos(time.nanos() - lastReadNanos);
         lastReadNanos = time.nanos();
@@ -408,8 +411,9 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
-     * Returns the age of a backup that was recorded since the previous read. The watch normally reports it at once.
-     * After an outage, only the wall clock can tell when it happened, within the limits of the monotonic clock.
+     * Returns the age of a backup that was recorded since the previous read. The watch normally reports a new record
+     * immediately. After an outage, the age is taken from the wall clock and clamped to the range that the monotonic
+     * clock allows.
      */
     private Duration ageOfNewRecord(LatestBackupRecord latest, Duration sinceLastRead) {
         Duration minAge = Duration.ofMillis(latest.durationMillis());
@@ -421,8 +425,8 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
-     * Returns the age of a backup that predates this agent process. A wrong clock causes at worst one extra or one late
-     * backup.
+     * Returns the age of a backup that predates this agent process. An incorrect clock causes at most one extra or one
+     * late backup.
      */
     private Duration ageByWallClock(LatestBackupRecord latest) {
         Duration age = Duration.between(Instant.parse(latest.startedAt()), time.now());
@@ -490,7 +494,7 @@ public final class Backups implements AutoCloseable {
                             .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
                             .put(keys.backupClaim(), value, lease.get()),
                     CALL_TIMEOUT);
-            // Read the key regardless of the result: if the call was retried, the first attempt may have created it.
+            // Read the key regardless of the result. If the call was retried, the first attempt may have created it.
             return etcd.get(keys.backupClaim(), CALL_TIMEOUT)
                     .filter(claim -> claim.value().equals(value));
         } catch (EtcdException e) {
@@ -549,7 +553,7 @@ public final class Backups implements AutoCloseable {
                 "Created backup {} ({}) in {} s", backup.file(), FileSize.format(backup.bytes()), duration.toSeconds());
         lastError = null;
         scheduleWarning = null;
-        timeWithoutTurn = Duration.ZERO;
+        timeWithoutBackup = Duration.ZERO;
         lastPollNanos = time.nanos();
         revisionWarning =
                 describeRevisionDrop(backup, files.findHigherRevisions(backup)).orElse(null);
@@ -594,7 +598,8 @@ public final class Backups implements AutoCloseable {
     // ---- requests ----
 
     /**
-     * Starts a backup, or a verification of all backups on this node. Joins a running request of the same type.
+     * Starts a backup, or a verification of all backups on this node. If a request of the same type is running, returns
+     * its status instead.
      *
      * @throws RequestRefusedException if a request of the other type is running
      */
@@ -687,7 +692,8 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
-     * Deletes the record of the latest backup if it refers to the corrupt one, so that a new backup is due immediately.
+     * Deletes the record of the latest backup if it refers to the corrupt backup, so that a new backup is due
+     * immediately.
      */
     private void unpublish(Backup corruptBackup) {
         String latestFile = cachedBackup.latest().map(LatestBackupRecord::file).orElse(null);

@@ -15,7 +15,7 @@ public record DatabaseHistory(List<Sample> samples) {
 
     public static final DatabaseHistory EMPTY = new DatabaseHistory(List.of());
 
-    /** Longer than the threshold of {@link Check#COMPACTION}. */
+    /** Must exceed the default threshold of {@link Check#COMPACTION}. */
     private static final Duration RETENTION = Duration.ofHours(26);
 
     private static final Duration SAMPLE_INTERVAL = Duration.ofMinutes(10);
@@ -39,7 +39,7 @@ public record DatabaseHistory(List<Sample> samples) {
      */
     record UncompactedPeriod(long compactRevision, Duration duration, long growthBytes) {}
 
-    /** Returns a copy that ends with the sample. Earlier samples are thinned out to one per interval. */
+    /** Returns a copy that ends with the sample. Earlier samples are downsampled to one per interval. */
     DatabaseHistory with(Sample sample) {
         List<Sample> updated = new ArrayList<>(samples);
         int last = updated.size() - 1;
@@ -68,7 +68,7 @@ public record DatabaseHistory(List<Sample> samples) {
      * Estimates when the database will reach a size. Returns empty if the history is too short or shows no sustained
      * growth.
      *
-     * <p>The estimate compares the peak sizes in the three thirds of the history, and uses the smaller increase. It
+     * <p>The estimate splits the history into thirds, compares their peak sizes, and uses the smaller increase. It
      * therefore ignores both a single bulk load and the rise and fall between regular compactions.
      */
     Optional<Duration> timeUntil(long bytes) {

@@ -31,8 +31,8 @@ import org.slf4j.LoggerFactory;
  * Publishes the local member's free disk space, so that any agent can safely clear the NOSPACE alarm.
  *
  * <p>While that alarm is active, etcd rejects puts but accepts deletes. A report is therefore written in advance, under
- * the agent's lease, and deleted if it becomes inaccurate and cannot be updated. An existing report can thus be
- * trusted.
+ * the agent's lease, and deleted if it becomes inaccurate and cannot be updated. This ensures that any existing report
+ * is accurate.
  */
 public final class DiskSpaceReports implements AutoCloseable {
 
@@ -117,9 +117,9 @@ public final class DiskSpaceReports implements AutoCloseable {
     }
 
     /**
-     * Returns whether a published report is still accurate enough. It must not claim the space required for a
-     * defragmentation if that space is no longer free. If it claims less than required, it must be at most 25% below
-     * the actual free space.
+     * Returns whether a published report is still accurate enough. If the report shows enough space for a
+     * defragmentation, that much space must still be free. Otherwise, the reported value must be at most 25% below the
+     * actual free space.
      */
     static boolean isAccurate(long reported, long free, long required) {
         return reported >= required ? free >= required : free >= reported && free - free / 4 <= reported;

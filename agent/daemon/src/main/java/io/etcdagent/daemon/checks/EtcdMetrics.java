@@ -12,8 +12,8 @@ import java.util.OptionalDouble;
 import java.util.regex.Pattern;
 
 /**
- * One scrape of etcd's metrics endpoint. Values are cumulative since etcd started, in seconds and bytes. The optional
- * ones are not reported by every version.
+ * One scrape of etcd's metrics endpoint. Values are cumulative since etcd started, in seconds and bytes. Not every etcd
+ * version reports the optional values.
  *
  * @param timestampNanos the time of the scrape, on a monotonic clock
  * @param leaderChanges the number of leader changes seen, including the first election

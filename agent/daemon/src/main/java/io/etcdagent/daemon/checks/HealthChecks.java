@@ -61,13 +61,13 @@ public record HealthChecks(
     /** The quota check warns at any usage if the quota will be reached sooner than this. */
     private static final Duration MIN_TIME_UNTIL_QUOTA = Duration.ofDays(1);
 
-    /** More distant estimates are not meaningful. */
+    /** Estimates beyond this limit are not meaningful. */
     private static final Duration MAX_TIME_UNTIL_QUOTA = Duration.ofDays(3 * 365);
 
     /** A database that grows by less than this is considered idle, and needs no compaction. */
     private static final long MIN_GROWTH_BYTES = 1L << 20;
 
-    /** A database that has never been compacted has no daily compaction job, so the warning does not wait a day. */
+    /** Shorter than a day, because a database that was never compacted is assumed to have no daily compaction job. */
     private static final Duration FIRST_COMPACTION_TIMEOUT = Duration.ofHours(3);
 
     /** The same window as etcd's upstream alerting rules. */
@@ -233,11 +233,11 @@ public record HealthChecks(
                 .orElse("");
     }
 
-    /** Checks that something compacts a growing database: etcd itself, or a client such as Kubernetes' API server. */
+    /** Checks that a growing database is compacted, either by etcd or by a client such as the Kubernetes API server. */
     private CheckView compaction() throws NoResultException {
         NodeMeasurements node = requireMeasurement();
         if (node.autoCompaction()) {
-            // The first compaction follows a whole retention period after each leader change, which can be days.
+            // After a leader change, etcd waits a full retention period, possibly days, before it compacts.
             return ok(Check.COMPACTION, "Automatic compaction is enabled.");
         }
         UncompactedPeriod period = node.history()
@@ -355,8 +355,9 @@ public record HealthChecks(
     }
 
     /**
-     * Critical if a file is about to become unusable, because the leaf certificate or the last trusted CA expires.
-     * Other certificates in a file, such as an old or intermediate CA, only cause a warning.
+     * Checks certificate expiry. The result is critical if a file is about to become unusable because the leaf
+     * certificate or the last trusted CA expires. Other certificates in a file, such as an old or intermediate CA, only
+     * cause a warning.
      */
     private CheckView certificateExpiry() throws NoResultException {
         List<CertificateFile> files = requireMeasurement().certificates();

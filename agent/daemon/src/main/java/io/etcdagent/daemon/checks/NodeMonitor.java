@@ -33,7 +33,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class NodeMonitor implements AutoCloseable {
 
-    /** The default interval between measurements. Serving each scrape takes etcd a few milliseconds. */
+    /** The default interval between measurements. etcd needs a few milliseconds to serve a scrape. */
     public static final Duration INTERVAL = Duration.ofMinutes(1);
 
     /** How long scrapes are retained for computing rates. */

@@ -10,12 +10,12 @@ import java.util.HashMap;
 import java.util.Map;
 
 /**
- * Finds the remote members that have been unreachable for so long that their host may be permanently lost. The
- * time counts only while this node reaches a quorum, and restarts with the agent. Not thread-safe.
+ * Finds the remote members that have been unreachable for so long that their host may be permanently lost. An absence
+ * is measured only while this node can reach a quorum, and is reset when the agent restarts. Not thread-safe.
  */
 final class AbsenceTracker {
 
-    /** Longer than the reboot of a large server. */
+    /** Exceeds the time that a large server needs to reboot. */
     static final Duration MIN_ABSENCE = Duration.ofMinutes(15);
 
     /** Allows for a planned reboot that installs firmware or checks file systems. */
@@ -44,8 +44,9 @@ final class AbsenceTracker {
     }
 
     /**
-     * A stop lasts until an operator ends it. Any other disruption record is stale once its host has been unreachable
-     * for long. A host that refuses connections is up, and may still be running a hook.
+     * Returns whether the member may be down for maintenance. A maintenance stop remains in effect until an operator
+     * starts the member. Any other disruption record is considered stale after {@link #MAX_PLANNED_ABSENCE}, unless the
+     * host refuses connections, which means that it is up and may still be running a hook.
      */
     private static boolean mayBeInMaintenance(
             MemberObservation observation, Duration absence, CachedDisruption.State record) {

@@ -62,7 +62,7 @@ public final class ClusterProbe {
     /** Connect timeout for probing the ports of an unresponsive member. */
     private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
 
-    /** Timeout of a whole probe. Members that have not responded by then are unreachable. */
+    /** Timeout of a whole probe. Members that do not respond in time are reported as unreachable. */
     static final Duration PROBE_TIMEOUT = Duration.ofSeconds(6);
 
     /**
@@ -128,7 +128,8 @@ public final class ClusterProbe {
      * The response of one member. See {@link MemberObservation} for the remaining components.
      *
      * @param list the member list, requested after the linearizable read
-     * @param misdirected the endpoints that lead to a different member of the same cluster, such as {@code localhost}
+     * @param misdirected the endpoints that are served by a different member of the same cluster, such as
+     *     {@code localhost}
      */
     record ProbeResponse(
             Optional<URI> endpoint,
@@ -166,12 +167,12 @@ public final class ClusterProbe {
     private final Function<ClusterId, DataLoss> dataLoss;
     private final BootstrapPeers bootstrapPeers;
 
-    /** Read once per probe, because responses are looked up by endpoint. */
+    /** Must not change during a probe, because responses are looked up by endpoint. */
     private URI localEndpoint;
 
     private @Nullable ClusterView lastView;
 
-    /** The change of cluster to apply to the cache at the next probe, if any. */
+    /** The cluster switch to apply to the cache at the next probe, if any. */
     private final AtomicReference<Optional<Runnable>> pendingSwitch = new AtomicReference<>(Optional.empty());
 
     /**
@@ -203,7 +204,10 @@ public final class ClusterProbe {
         pendingSwitch.set(Optional.of(() -> cache.switchTo(members)));
     }
 
-    /** Replaces the cached cluster and local member ID at the next probe, or forgets both if empty. Thread-safe. */
+    /**
+     * Replaces the cached cluster and local member ID at the next probe, or clears both if {@code members} is empty.
+     * Thread-safe.
+     */
     public void reset(Optional<PersistedMembers> members) {
         pendingSwitch.set(Optional.of(() -> cache.reset(members)));
     }
@@ -215,7 +219,7 @@ public final class ClusterProbe {
 
     /**
      * Probes all members, but skips the alarms if the statuses show that there are none. Every alarm request appends a
-     * raft entry, which an idle cluster should not have to do every few seconds.
+     * Raft entry, so polling the alarms would cause constant writes on an idle cluster.
      */
     public ClusterView observeForDisplay() throws InterruptedException {
         return probe(false);
@@ -320,9 +324,9 @@ public final class ClusterProbe {
     }
 
     /**
-     * Fails the read of each follower that has committed entries that its leader lacks, which happens if the disks of a
-     * majority were rolled back. Such a follower ignores the leader's entries (handleAppendEntries in etcd-io/raft), and
-     * answers linearizable reads from its own data until the leader's commit index overtakes it.
+     * Records a read failure for each follower whose committed entries are missing from the leader's log. This happens
+     * if the disks of a majority were rolled back. Such a follower ignores the leader's entries (handleAppendEntries in
+     * etcd-io/raft), and answers linearizable reads from its own data until the leader's commit index exceeds its own.
      */
     private void rejectDivergedFollowers(
             MemberObservation leader, List<MemberObservation> observations, Deadline deadline) {
@@ -417,9 +421,9 @@ public final class ClusterProbe {
     }
 
     /**
-     * Returns the best available member list: one confirmed by a quorum, else the local member's, else the cached one.
-     * An unconfirmed list from a remote member comes last, because that member may have been partitioned for a long
-     * time.
+     * Returns the best available member list. The order of preference is a list confirmed by a quorum, the local
+     * member's list, and the cached list. An unconfirmed list from a remote member comes last, because that member may
+     * have been partitioned for a long time.
      */
     private Optional<MemberList> selectMemberList(ProbeResponse localResponse, Collection<ProbeResponse> responses) {
         return responses.stream()
@@ -495,7 +499,8 @@ public final class ClusterProbe {
         } catch (CancellationException e) {
             return target.noResponse(Optional.of("timed out"));
         } catch (ExecutionException e) {
-            // Call failures are part of the response, so this is a bug. Keep the other members' responses.
+            // Failed calls are reported in the response, so an exception indicates a bug. Keep the other members'
+            // responses.
             log.error("Unexpected error while querying {}", target.endpoints(), e.getCause());
             return target.noResponse(Optional.of("internal error: " + e.getCause()));
         }

@@ -22,7 +22,7 @@ import java.util.stream.Stream;
 /**
  * A snapshot of the cluster, obtained by querying all members directly.
  *
- * @param members the latest known member list, which always belongs to the cached cluster once there is one
+ * @param members the latest known member list, which always belongs to the cached cluster if a cluster is cached
  * @param listAge the time since a quorum last confirmed the list. Zero if it was confirmed during this probe, or if all
  *     members have reported the same leader and term since the confirmation
  * @param localId the ID of the local member, or empty if it has never responded. Never taken from a different cluster
@@ -33,7 +33,7 @@ import java.util.stream.Stream;
  * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
  * @param otherClusters other clusters that are live at the addresses of current or former members
  * @param peerTlsFailures the peers to which the local member could not reconnect with the TLS files now on disk
- * @param connectivity the findings from earlier checks
+ * @param connectivity the connectivity problems derived from previous checks
  * @param joiningHost the host whose agent is adding a member, according to the disruption record
  */
 public record ClusterView(
@@ -76,7 +76,8 @@ public record ClusterView(
     /**
      * Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID.
      *
-     * @param hasKnownMember whether it has a member that the agent has seen in its own cluster, now or earlier
+     * @param hasKnownMember whether it has a member that the agent has observed as a current or former member of its
+     *     own cluster
      */
     public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMember) {
 
@@ -90,14 +91,14 @@ public record ClusterView(
     }
 
     /**
-     * Lost data that was known to be durable. It is detected from earlier checks and etcd's log, because a member that
-     * has caught up responds like any other.
+     * The loss of data that was known to be durable. Detection relies on previous checks and etcd's log, because a
+     * rolled-back member is indistinguishable from a healthy member once it has caught up.
      *
      * @param members a description of each rollback, as a sentence that names the member and has no final period
-     * @param claims the rollbacks among {@code members} that this agent knows only from a record in etcd
+     * @param claims the rollbacks among {@code members} whose only evidence is a record in etcd
      * @param cluster a description of the acknowledged writes that the cluster has lost, if any
      * @param unsupportedKeys the high-water records that a newer agent may have written. They could report a loss in a
-     *     way that this agent does not understand
+     *     format that this agent does not support
      */
     public record DataLoss(
             Map<MemberId, String> members,
@@ -107,7 +108,7 @@ public record ClusterView(
 
         public static final DataLoss NONE = new DataLoss(Map.of(), Map.of(), Optional.empty(), List.of());
 
-        /** Returns a sentence about the first of the unsupported keys, if there is one. */
+        /** Returns a message that describes the first unsupported key, if any. */
         public Optional<String> describeUnsupportedKey() {
             return unsupportedKeys.stream()
                     .findFirst()
@@ -119,7 +120,8 @@ public record ClusterView(
     /**
      * The result of querying one member.
      *
-     * @param endpoint the client URL that responded, else the first one, or empty if the member has none
+     * @param endpoint the client URL that responded, or the first client URL if none responded. Empty if the member has
+     *     no client URL
      * @param status the member's status, or empty if it did not respond
      * @param readFailure the error from the linearizable read. Empty if the read succeeded or was skipped, as it is for
      *     learners and unstarted members
@@ -324,12 +326,13 @@ public record ClusterView(
         return !listAge.isZero();
     }
 
-    /** Returns the voters that serve linearizable reads. Any one of them proves that there is a quorum. */
+    /** Returns the voters that serve linearizable reads. A single serving voter proves that there is a quorum. */
     public List<Member> servingVoters() {
         return members.map(MemberList::voters).orElse(List.of()).stream()
                 .filter(this::isServing)
                 .toList();
     }
+
     /** Returns whether the member repeatedly loses contact with the cluster. It may be healthy at the moment. */
     public boolean isFlapping(Member member) {
         return connectivity.flapping().containsKey(member.id());
@@ -392,7 +395,10 @@ public record ClusterView(
         return find(id).map(Member::label).orElse(id.hex());
     }
 
-    /** Returns whether the member is serving, was not rolled back, and the cluster has not lost acknowledged writes. */
+    /**
+     * Returns whether the member is serving and was not rolled back. Always false if the cluster has lost acknowledged
+     * writes.
+     */
     public boolean isHealthy(Member member) {
         return unhealthyReason(member).isEmpty();
     }
@@ -408,8 +414,8 @@ public record ClusterView(
 
     /**
      * Returns why the member is unhealthy, as a sentence that names the member and has no final period. All members are
-     * unhealthy while the cluster has lost acknowledged writes, because stopping one could remove the last copy of
-     * those writes.
+     * unhealthy while the cluster has lost acknowledged writes, because stopping any member could remove the last copy
+     * of those writes.
      */
     public Optional<String> unhealthyReason(Member member) {
         List<String> problems = problems(member);

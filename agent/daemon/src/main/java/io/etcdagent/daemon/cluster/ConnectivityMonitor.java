@@ -100,7 +100,7 @@ public final class ConnectivityMonitor implements AutoCloseable {
     public ClusterView annotate(ClusterView view) {
         ClusterView previous = latestView;
         latestView = view;
-        if (previous != null && hasIrregularity(previous, view)) {
+        if (previous != null && shouldSample(previous, view)) {
             boolean idle = samplingDeadline.isExpired();
             samplingDeadline = time.after(SAMPLING_PERIOD);
             if (idle) {
@@ -123,8 +123,11 @@ public final class ConnectivityMonitor implements AutoCloseable {
                 : Optional.empty();
     }
 
-    /** A member that refuses connections has been stopped, which is not a sign of a bad link. */
-    private static boolean hasIrregularity(ClusterView previous, ClusterView current) {
+    /**
+     * Returns whether an election occurred or a member's reachability changed. A member that refuses connections is
+     * ignored, because it has been stopped and its network link is not at fault.
+     */
+    private static boolean shouldSample(ClusterView previous, ClusterView current) {
         return (maxTerm(previous) != 0 && maxTerm(current) > maxTerm(previous))
                 || hasUnresponsiveMember(current, previous.servingVoters())
                 || hasUnresponsiveMember(previous, current.servingVoters());

@@ -9,12 +9,15 @@ import java.nio.file.Path;
 import java.util.Optional;
 import java.util.stream.Collectors;
 
-/** Builds the start of an etcdctl command that operators can run on this host. */
+/** Builds the prefix of an etcdctl command that operators can run on this host. */
 public final class EtcdctlCommand {
 
     private EtcdctlCommand() {}
 
-    /** Returns {@code etcdctl}, preceded by variables for the serving voters and the local member's TLS files. */
+    /**
+     * Returns {@code etcdctl}, preceded by environment variables for the serving voters' endpoints and the local
+     * member's TLS files.
+     */
     public static String of(ClusterView cluster, Optional<LocalMember> localMember) {
         String endpoints = cluster.servingVoters().stream()
                 .flatMap(voter -> cluster.observation(voter.id()).flatMap(MemberObservation::endpoint).stream())

@@ -17,8 +17,8 @@ import java.util.stream.Stream;
 /**
  * Finds the members that repeatedly lose contact with the cluster while their process keeps running.
  *
- * <p>A member is connected if it responds and reports a leader. An outage counts only while another member is
- * connected, which excludes elections, and only if no member was restarted, which excludes restarts and reboots.
+ * <p>A member is connected if it responds and reports a leader. An outage is counted only if another member is
+ * connected and no member was restarted. This excludes elections, restarts and reboots.
  *
  * <p>{@link #flapping} is thread-safe. Only one thread may call {@link #update}.
  */
@@ -92,8 +92,8 @@ final class FlapDetector {
     }
 
     /**
-     * The local link is the cause only if several peers become unreachable at once. With one peer, it could be either
-     * link.
+     * Processes a sample in which no peer responded. The outage is attributed to the local link only if several peers
+     * became unreachable at once, because with a single peer either link could be at fault.
      */
     private void updateWhileIsolated(MemberId local, List<MemberId> peers, Map<MemberId, MemberStatus> statuses) {
         if (!isolated) {
@@ -124,7 +124,7 @@ final class FlapDetector {
                 .anyMatch(entry ->
                         !entry.getValue().equals(processStartTimes.getOrDefault(entry.getKey(), entry.getValue())));
         processStartTimes.putAll(startTimes);
-        // Without its start time, the member may have been restarted.
+        // Ignore the outage if the member's start time is unknown, because the member may have been restarted.
         outages = restarted
                 ? List.of()
                 : Stream.concat(

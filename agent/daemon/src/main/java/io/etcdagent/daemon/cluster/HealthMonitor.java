@@ -42,18 +42,18 @@ public final class HealthMonitor implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(HealthMonitor.class);
 
     /**
-     * The number of intervals between full checks on a nearly idle cluster. On a busy or degraded cluster every check is
-     * a full check, because rollback detection depends on them.
+     * The number of intervals between full checks on a nearly idle cluster. On a busy or degraded cluster every check
+     * is a full check, because rollback detection depends on full checks.
      */
     private static final int INTERVALS_PER_FULL_CHECK = 6;
 
     /**
      * The number of intervals for which a cluster is considered busy after a burst of writes. The rollback detector
-     * needs two full checks for a mark, and may miss one.
+     * needs two full checks to advance a mark, and may miss a check.
      */
     private static final int BUSY_INTERVALS = 4;
 
-    /** Long enough for the check in progress and the next one. */
+    /** Allows the check in progress and the next check to finish. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(35);
 
     /** Thrown when no fresh check is available. */
@@ -93,11 +93,11 @@ public final class HealthMonitor implements AutoCloseable {
 
     /** The purpose of a check, in ascending priority. */
     private enum Purpose {
-        /** No caller is waiting. Makes as few calls as possible, because every node runs one every few seconds. */
+        /** No caller is waiting. Makes as few calls as possible, because this check runs frequently on every node. */
         ROUTINE,
         /** The result is only displayed. Does not query systemd while the etcd process is alive. */
         DISPLAY,
-        /** The result feeds a decision, such as a gate. Queries everything. */
+        /** The result is used for a decision, such as a gate. Queries everything. */
         DECISION
     }
 
@@ -109,7 +109,7 @@ public final class HealthMonitor implements AutoCloseable {
     private record UnitStatus(
             Optional<UnitState> state, Optional<UnitException> failure, Optional<ProcessHandle> process) {
 
-        /** Returns whether the same process is still running, which saves a call to systemctl. */
+        /** Returns whether the same process is still running, in which case systemctl does not need to be called. */
         boolean isCurrent() {
             return state.isPresent()
                     && state.get().isActive()
@@ -119,6 +119,7 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     private record Waiter(Purpose purpose, Time.Signal checkFinished) {}
+
     /** The parts of the cluster's health whose changes are logged. Excludes the messages, which contain timings. */
     private record HealthSummary(
             Verdict verdict,

@@ -75,7 +75,7 @@ public final class HealthReporter {
                 nextSteps(observation.cluster(), nodeHealth));
     }
 
-    /** Returns the steps for the findings about the cluster, then for this node, and then for the other members. */
+    /** Returns the next steps in this order: the cluster, this node, the other members. */
     private List<NextStep> nextSteps(ClusterView view, NodeHealth nodeHealth) {
         if (nodeHealth.stale()) {
             return List.of(

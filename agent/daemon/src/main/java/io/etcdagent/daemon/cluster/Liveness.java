@@ -6,6 +6,6 @@ public enum Liveness {
     ALIVE,
     /** The host refuses connections on all of the member's client and peer ports. */
     DEAD,
-    /** No evidence either way: a timeout, no route to the host, or an unresolvable host name. */
+    /** The probe was inconclusive because of a timeout, an unreachable host, or an unresolvable host name. */
     UNKNOWN
 }

@@ -26,7 +26,7 @@ public final class MemberAdvice {
 
     private MemberAdvice() {}
 
-    /** Returns a sentence about the member's outages, or empty if it is not flapping. */
+    /** Returns a description of the member's outages, or empty if it is not flapping. */
     public static Optional<String> describeFlapping(ClusterView cluster, Member member) {
         return findFlapping(cluster, member)
                 .map(flapping -> member.label() + " is flapping: it lost contact with the cluster " + flapping.outages()
@@ -35,8 +35,9 @@ public final class MemberAdvice {
     }
 
     /**
-     * Returns the steps for a flapping member, or an empty list if it is not flapping. Without pre-vote, which is the
-     * default only since etcd 3.5, a disconnected member increases its term and forces an election when it reconnects.
+     * Returns the steps for a flapping member, or an empty list if it is not flapping. Without pre-vote, a disconnected
+     * member increases its term and forces an election when it reconnects. Pre-vote is disabled by default before etcd
+     * 3.5.
      */
     public static List<NextStep> flappingSteps(ClusterView cluster, Member member) {
         Flapping flapping = findFlapping(cluster, member).orElse(null);
@@ -60,7 +61,7 @@ public final class MemberAdvice {
         return Optional.ofNullable(cluster.connectivity().flapping().get(member.id()));
     }
 
-    /** Returns a sentence about the member's long absence, or empty if it is not absent. */
+    /** Returns a description of the member's absence, or empty if it is not absent. */
     public static Optional<String> describeAbsence(ClusterView cluster, Member member) {
         return Optional.ofNullable(cluster.connectivity().absent().get(member.id()))
                 .map(duration -> member.label() + " has not responded for at least " + format(duration) + ".");
@@ -87,8 +88,8 @@ public final class MemberAdvice {
     }
 
     /**
-     * Returns the steps for a learner or an unstarted member. While an agent is adding it, an operator who promoted or
-     * removed it would make that operation fail.
+     * Returns the steps for a learner or an unstarted member. Promotion and removal are not suggested while an agent is
+     * adding the member, because either would make that operation fail.
      */
     public static List<NextStep> joiningSteps(ClusterView cluster, Member member) {
         NextStep remove = new NextStep("To remove " + member.label(), removeCommand(cluster, member));
@@ -121,18 +122,18 @@ public final class MemberAdvice {
                 RollbackDetector.acceptStep("If the restore was intended").on(member.hostName()));
     }
 
-    /** Returns the step that adds the local host to the cluster of the given voters, which may be unknown. */
+    /** Returns the step that adds the local host to the cluster of the given voters, which may be an empty list. */
     public static NextStep joinStep(List<Member> voters) {
         return new NextStep("To add this host to " + (voters.isEmpty() ? "a" : "the") + " cluster", joinCommand(voters))
                 .optional();
     }
 
-    /** Returns the command that removes a member that does not respond. */
+    /** Returns the command that removes an unresponsive member. */
     public static String removeCommand(ClusterView cluster, Member member) {
         return "etcd-agentctl remove " + argument(cluster, member);
     }
 
-    /** Returns the member's name if it is unique, or else its ID. */
+    /** Returns the member's name if it is unique and safe as a command argument, and otherwise its ID. */
     private static String argument(ClusterView cluster, Member member) {
         long sameNameCount = cluster.members().map(MemberList::members).orElse(List.of()).stream()
                 .filter(other -> other.name().equals(member.name()))

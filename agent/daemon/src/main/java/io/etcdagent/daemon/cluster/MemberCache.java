@@ -20,7 +20,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Persists the last known member list and the local member ID. This lets the agent find the other members when it
  * starts while the local member is down, and detect that etcd was started with another cluster's data. Once a list is
- * cached, only {@link #switchTo} can replace it with that of a different cluster.
+ * cached, only {@link #switchTo} and {@link #reset} can change the cluster.
  *
  * <p>Not thread-safe.
  */
@@ -106,7 +106,7 @@ public final class MemberCache {
         this.list = snapshot.map(Snapshot::list).orElse(null);
         this.localId = snapshot.flatMap(Snapshot::localId).orElse(null);
         this.writtenAtNanos = time.nanos();
-        // Only the wall clock covers the agent's downtime, and it may have been set back.
+        // The age must include the agent's downtime, so use the wall clock. It may have been set back.
         this.confirmedAtNanos = writtenAtNanos
                 - snapshot.map(previous -> Duration.between(previous.confirmedAt(), time.now())
                                 .toNanos())
@@ -142,7 +142,8 @@ public final class MemberCache {
     }
 
     /**
-     * Returns the time since the list was last updated. At least 1 ms, because zero means "confirmed by this probe".
+     * Returns the time since the list was last updated. The result is at least 1 ms, because zero means "confirmed by
+     * this probe".
      */
     Duration listAge() {
         Duration age = Duration.ofNanos(time.nanos() - confirmedAtNanos);
@@ -170,7 +171,8 @@ public final class MemberCache {
         }
         updateList(newList);
     }
-    /** Like {@link #switchTo}, but also replaces the local member ID. If empty, the agent forgets its cluster. */
+
+    /** Like {@link #switchTo}, but also replaces the local member ID. An empty argument clears the cache. */
     void reset(Optional<PersistedMembers> members) {
         localId = members.map(PersistedMembers::localId).map(MemberId::parse).orElse(null);
         if (members.isPresent()) {

@@ -110,7 +110,7 @@ public final class NewConnectionProbe {
                         () -> connectAsPeer(member).ifPresent(failure -> peerFailures.put(member, failure))));
             }
         }
-        // Each probe has its own timeout. This one also covers name resolution.
+        // Each probe has its own timeout. This overall timeout also covers name resolution.
         executor.invokeAll(probes, TIMEOUT.plusSeconds(1).toNanos(), TimeUnit.NANOSECONDS);
 
         due.stream()
@@ -143,7 +143,7 @@ public final class NewConnectionProbe {
             return Optional.empty();
         }
         EtcdHttp http = new EtcdHttp(peerTls, time::nanos);
-        // A member that is stopping also aborts connections, but refuses the second attempt.
+        // A member that is stopping also aborts connections. Retry once, because it refuses the second attempt.
         for (int attempt = 0; attempt < 2; attempt++) {
             try {
                 // With TLS 1.3, a rejected client certificate is reported only after the handshake.

@@ -45,8 +45,8 @@ import org.slf4j.LoggerFactory;
  * until all nodes have joined it. A split brain arises if the old quorum returns after a rebuild, if the cluster is
  * rebuilt twice concurrently, or if a single member is restored or forked.
  *
- * <p>Addresses that may time out are scanned on a dedicated thread. Each health check then verifies the results of that
- * scan and any unexpected responses from members' endpoints.
+ * <p>The addresses are scanned on a dedicated thread, because the requests may time out. Each health check then
+ * verifies the results of that scan and any unexpected responses from members' endpoints.
  */
 public final class OtherClusters implements AutoCloseable {
 
@@ -72,10 +72,12 @@ public final class OtherClusters implements AutoCloseable {
     private final Loop loop;
     private final Time time;
 
-    /** The endpoints of all members seen since the agent started. A fork drops them from its member list. */
+    /**
+     * The endpoints of all members seen since the agent started. A fork removes the other members from its member list.
+     */
     private final Set<URI> knownEndpoints = ConcurrentHashMap.newKeySet();
 
-    /** All members seen since the agent started. The cluster may be rebuilt from one that a fork has dropped. */
+    /** All members seen since the agent started. The cluster may be rebuilt from a member that a fork has removed. */
     private final Map<MemberId, Member> knownMembers = new ConcurrentHashMap<>();
 
     private final Map<URI, Deadline> aliases = new ConcurrentHashMap<>();
@@ -115,8 +117,8 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /**
-     * Forgets the members seen so far. Call this after a switch to an unrelated cluster, so that the previous one is
-     * mistaken for neither a split brain nor a rebuild.
+     * Forgets the members seen so far. Call this after a switch to an unrelated cluster, so that the previous cluster
+     * is not reported as a split brain or a rebuild.
      */
     public void forgetMembers() {
         forgetRequested.set(true);
@@ -135,7 +137,7 @@ public final class OtherClusters implements AutoCloseable {
         return SCAN_INTERVAL;
     }
 
-    /** Queries all candidate endpoints that are not serving this cluster. A healthy cluster has none. */
+    /** Queries all candidate endpoints that are not serving this cluster. A healthy cluster has no such endpoints. */
     public Map<URI, MemberList> scan() {
         if (forgetRequested.getAndSet(false)) {
             // A scan that was in progress during the request may have added members of the previous cluster again.
@@ -292,7 +294,7 @@ public final class OtherClusters implements AutoCloseable {
                             "This host has split off. To rejoin the other members, which still have a quorum", unit))));
         }
         // A manually restored member has etcd's default name, so it is not mistaken for a rebuilt cluster. A rebuilt
-        // cluster is never treated as stray, because it may be the one to keep.
+        // cluster is never treated as stray, because the operator may want to keep it.
         boolean othersAreStray = hasQuorum
                 && view.otherClusters().stream()
                         .allMatch(otherCluster -> isEndpoint(view, otherCluster.endpoint())
@@ -309,7 +311,7 @@ public final class OtherClusters implements AutoCloseable {
                     List.of(rejoinStep("Leave this member running. To discard the other cluster", unit)
                             .on(strayHosts))));
         }
-        // The old cluster still lists the hosts that have moved to a rebuilt one.
+        // The old cluster still lists the hosts that have moved to a rebuilt cluster.
         List<String> localHosts =
                 view.servingVoters().stream().map(Member::hostName).toList();
         List<String> otherHosts = view.otherClusters().stream()
@@ -336,8 +338,8 @@ public final class OtherClusters implements AutoCloseable {
 
     /**
      * Returns the live cluster that has replaced the view's cluster, provided that the view's cluster has no quorum.
-     * It was rebuilt from that cluster, or it is the original cluster and the rebuilt one is being discarded. The two
-     * member lists need not overlap, because either cluster may have removed the other's members.
+     * The successor is either a rebuild of the view's cluster or, if a rebuild is being discarded, the original
+     * cluster. The two member lists need not overlap, because either cluster may have removed the other's members.
      */
     public static Optional<OtherCluster> findSuccessor(ClusterView view) {
         if (view.members().isEmpty() || !view.servingVoters().isEmpty()) {
@@ -350,7 +352,9 @@ public final class OtherClusters implements AutoCloseable {
                 .findFirst();
     }
 
-    /** Returns the step that rejoins a node whose etcd serves a cluster being discarded. Its data is moved aside. */
+    /**
+     * Returns the step that rejoins a node whose etcd serves a cluster being discarded. The node's data is moved aside.
+     */
     static NextStep rejoinStep(String purpose, String unit) {
         return new NextStep(
                         purpose,
@@ -359,7 +363,7 @@ public final class OtherClusters implements AutoCloseable {
                 .onlyIf(Condition.LOSS_ACCEPTED);
     }
 
-    /** A description of the other live clusters, and the steps that leave only one cluster. */
+    /** A description of the other live clusters, and the steps that resolve the conflict. */
     public record Conflict(String cause, List<NextStep> nextSteps) {}
 
     /** Returns the IDs and URLs of the given clusters. */
@@ -379,7 +383,9 @@ public final class OtherClusters implements AutoCloseable {
         });
     }
 
-    /** Returns the rebuilt cluster, if this node's cluster has no quorum and exactly one was rebuilt from it. */
+    /**
+     * Returns the rebuilt cluster, if this node's cluster has no quorum and exactly one cluster was rebuilt from it.
+     */
     public Optional<MemberList> findRebuiltCluster() {
         ClusterView view = observer.get().cluster();
         if (!view.isListStale()) {

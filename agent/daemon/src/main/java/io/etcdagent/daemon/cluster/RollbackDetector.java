@@ -70,12 +70,12 @@ import org.slf4j.LoggerFactory;
  * that this agent has observed on any member. All agents then report the loss and refuse to stop members until an
  * operator accepts it ({@link Acceptance}).
  *
- * <p><b>Claims.</b> Any client of etcd may have written a record. A finding that is read from a record, or derived from
- * the mark in one, is therefore only a claim, and ends when its key no longer supports it. An agent's own findings are
- * kept on its disk, and are published again if their key is deleted.
+ * <p><b>Claims.</b> Any etcd client can write a high-water record. A finding that is read from a record, or derived
+ * from a record's mark, is therefore only a claim. A claim is dropped when its record is deleted or no longer supports
+ * it. An agent's own findings are kept on its disk, and are published again if their key is deleted.
  *
- * <p><b>Newer agents.</b> The known fields of a record with unknown fields still count. Such a record is neither
- * overwritten nor deleted, and this agent stops no member while it exists.
+ * <p><b>Newer agents.</b> If a record has unknown fields, its known fields are still evaluated. The record is neither
+ * overwritten nor deleted, and this agent refuses to stop members while the record exists.
  *
  * <p><b>Limitations.</b> The following are not detected: the loss of only the last {@value #MIN_PUBLISH_DELTA} entries,
  * or of writes from the last three intervals (the last minute if the agent's file was lost too); a rollback when etcd's
@@ -101,14 +101,14 @@ public final class RollbackDetector implements AutoCloseable {
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
     /**
-     * The number of log lines to search. Raft logs its state early during startup, so the limit must exceed the number
-     * of lines that etcd writes before the agent reads the log.
+     * The number of log lines to search. Raft logs its state early during startup and the log is read from the end, so
+     * the limit must exceed the number of lines that etcd writes before the agent reads the log.
      */
     private static final int MAX_LOG_LINES = 2000;
 
     /**
      * How far the generation of an acceptance may be ahead of the local clock. Without a limit, a forged acceptance
-     * could leave no higher generation for later ones.
+     * could use the maximum generation and block all later acceptances.
      */
     private static final Duration MAX_GENERATION_LEAD = Duration.ofDays(10 * 365);
 
@@ -160,7 +160,7 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * A position that a member has reached according to a record in etcd, which any client may have written.
+     * A position that a member has reached according to a record in etcd. Any client can write that record.
      *
      * @param key the key of the record
      */
@@ -191,8 +191,8 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Evidence of lost data. It is kept even after the member or cluster catches up, because that restores neither lost
-     * writes nor a forgotten vote.
+     * Evidence of lost data. It is kept even after the member or cluster catches up, because catching up restores
+     * neither lost writes nor a lost vote.
      *
      * @param memberId the member on which the loss was detected, in hexadecimal
      * @param expected the position that was durable
@@ -272,7 +272,8 @@ public final class RollbackDetector implements AutoCloseable {
      * the last WAL entry must have at least the {@code term} and {@code index} of {@code localMark}. Otherwise synced
      * and committed entries were lost.
      *
-     * @param clusterId identifies stale records, which a restored backup carries over from the old cluster
+     * @param clusterId the cluster's ID, used to detect stale records that were restored from a backup of another
+     *     cluster
      * @param memberId the local member, or null if it is unknown
      * @param invocationId the latest etcd invocation whose startup was compared with {@code localMark}
      * @param localMark the local member's mark, up to and including that invocation
@@ -306,16 +307,18 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * The on-disk state that raft logs at startup, before contacting other members. etcd 3.3 to 3.7 log it at info
+     * The on-disk state that Raft logs at startup, before contacting other members. etcd 3.3 to 3.7 log it at info
      * level with either logger (raft, {@code newRaft}):
-     * <pre>newRaft 8211f1d0f64f3269 [peers: [], term: 5, commit: 1203, applied: 1000, lastindex: 1210, lastterm: 5]</pre>
+     * <pre>
+     * newRaft 8211f1d0f64f3269 [peers: [], term: 5, commit: 1203, applied: 1000, lastindex: 1210, lastterm: 5]
+     * </pre>
      *
      * <p>The commit index in this line may be lower than the one reported before a crash, because it is not synced on
      * its own. The last index cannot be lower, because entries are synced before the member proceeds.
      */
     record RaftStart(MemberId memberId, long lastTerm, long lastIndex) {
 
-        /** With the text logger of etcd 3.4, raft writes its own header. */
+        /** With the text logger of etcd 3.4, the Raft library writes its own prefix. */
         private static final Pattern LINE = Pattern.compile(
                 "(?:raft[\\d/]+ [\\d:]+ INFO: )?newRaft ([0-9a-f]{1,16}) \\[peers: \\[[0-9a-f,]*], term: \\d+,"
                         + " commit: \\d+, applied: \\d+, lastindex: (\\d{1,20}), lastterm: (\\d{1,20})]");
@@ -325,8 +328,8 @@ public final class RollbackDetector implements AutoCloseable {
         }
 
         /**
-         * Parses the startup line among the last {@link #MAX_LOG_LINES} lines of one invocation. A client can forge whole
-         * lines of the text logger, but only after startup, so only the first match in a complete log is used.
+         * Parses the startup line among the last {@link #MAX_LOG_LINES} lines of one invocation. A client can forge
+         * whole lines of the text logger, but only after startup, so only the first match in a complete log is used.
          */
         static Optional<RaftStart> find(List<String> lines) {
             if (lines.size() >= MAX_LOG_LINES) {
@@ -356,8 +359,9 @@ public final class RollbackDetector implements AutoCloseable {
     /**
      * The startup of a local etcd invocation.
      *
-     * @param raftStart the state that raft logged, or empty if the line was not found
-     * @param searched whether the log was searched after startup had finished, so that a missing line will never appear
+     * @param raftStart the state that Raft logged, or empty if the line was not found
+     * @param searched whether the log was searched after startup had finished, in which case a missing line will not
+     *     appear later
      */
     private record Startup(String invocationId, Optional<RaftStart> raftStart, boolean searched) {}
 
@@ -462,7 +466,7 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Returns the highest generation that this agent has applied or that a record claims, or 0 if there is none. An
+     * Returns the highest generation that this agent has applied or read from a record, or 0 if there is none. An
      * acceptance must exceed it to take effect on all agents and records. Thread-safe.
      */
     public long highestGeneration() {
@@ -513,7 +517,8 @@ public final class RollbackDetector implements AutoCloseable {
 
     /**
      * Returns the other cluster that serves the local endpoint, if an operator on any of its hosts has accepted it as
-     * the successor of this node's cluster. Makes no request unless it is the only live cluster. Thread-safe.
+     * the successor of this node's cluster. Makes no request unless the other cluster is the only live cluster.
+     * Thread-safe.
      */
     public Optional<MemberList> acceptedSuccessor(ClusterView view) {
         OtherCluster successor = view.replacementCluster().orElse(null);
@@ -574,7 +579,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     /**
      * Compares the view with the cluster's mark immediately, so that the cluster is not reported as healthy right after
-     * a restore. Makes no call unless the cluster is behind. Thread-safe.
+     * a restore. Makes no request unless the cluster is behind. Thread-safe.
      */
     public ClusterView recheck(ClusterView view) {
         PersistedState current = state;
@@ -666,7 +671,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     /**
      * Returns the {@link #losses} if they belong to the given cluster. After the agent has switched to a rebuilt
-     * cluster, the detector holds those of the old one until its next run. Thread-safe.
+     * cluster, the detector still holds the losses of the old cluster until its next run. Thread-safe.
      */
     public DataLoss lossesIn(ClusterId id) {
         return state.clusterId().equals(id.hex()) ? losses() : DataLoss.NONE;
@@ -722,7 +727,7 @@ public final class RollbackDetector implements AutoCloseable {
         }
         switchTo(list.clusterId().hex());
         if (!observation.cluster().isListStale()) {
-            // A member that has left the list was replaced, which resolves its rollback.
+            // A member that is no longer listed was replaced, which resolves its rollback.
             rollbacks.keySet().removeIf(id -> list.find(id).isEmpty());
         }
         invocation(observation).ifPresent(currentInvocation -> trackLocalMember(currentInvocation, observation));
@@ -809,8 +814,9 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Returns the member ID that raft logged at startup. If that line is missing, falls back to the member at the local
-     * endpoint, unless the configuration names a different one, which means that the endpoint leads to another host.
+     * Returns the member ID that Raft logged at startup. If that line is missing, falls back to the member at the local
+     * endpoint. The fallback is skipped if the configuration specifies a different member, because the endpoint then
+     * points to another host.
      */
     private Optional<MemberId> identifyLocalMember(Startup currentStartup, HealthObservation observation) {
         if (currentStartup.raftStart().isPresent() || !currentStartup.searched()) {
@@ -852,7 +858,7 @@ public final class RollbackDetector implements AutoCloseable {
                 NextStep.diagnose().on(loss.memberName()).text());
     }
 
-    /** Returns whether this agent has its own evidence of a loss. A claim must not keep it from looking for some. */
+    /** Returns whether this agent detected the loss itself. An existing claim must not suppress local detection. */
     private static boolean isLocalFinding(@Nullable Loss loss) {
         return loss != null && !loss.isClaim();
     }
@@ -927,7 +933,7 @@ public final class RollbackDetector implements AutoCloseable {
     private Optional<String> syncWithEtcd(HealthObservation observation, MemberList list, EtcdFailover etcd) {
         try {
             List<KeyValue> entries = readEntries(list, etcd);
-            // Apply the acceptance first, because it decides which records are still valid.
+            // Apply the acceptance first, because it determines which records are still valid.
             findEntry(entries, acceptanceKey()).flatMap(this::parseAcceptance).ifPresent(this::apply);
             ValueFormat<PersistedState> format = recordFormat(time.now());
             unsupportedKeys = entries.stream()
@@ -980,7 +986,7 @@ public final class RollbackDetector implements AutoCloseable {
         }
     }
 
-    /** Reads the prefix or, if it has been flooded, only the keys that are known to matter. */
+    /** Reads all keys under the prefix, or only the {@link #essentialKeys} if the response is too large. */
     private List<KeyValue> readEntries(MemberList list, EtcdFailover etcd) throws EtcdException {
         try {
             return etcd.list(keyPrefix, REQUEST_TIMEOUT);
@@ -996,7 +1002,7 @@ public final class RollbackDetector implements AutoCloseable {
         return entries;
     }
 
-    /** Returns the keys that may hold the only evidence of a loss, and that of the acceptance. Thread-safe. */
+    /** Returns the keys that may hold the only evidence of a loss, plus the acceptance key. Thread-safe. */
     public Set<String> essentialKeys(List<Member> members) {
         Set<String> keys = new TreeSet<>(List.of(acceptanceKey()));
         members.forEach(member -> keys.add(key(member.id())));
@@ -1042,7 +1048,8 @@ public final class RollbackDetector implements AutoCloseable {
             }
             if (list.find(id).isPresent()) {
                 publishedMarks.put(id, new Claim(record.localMark(), key(id)));
-                // A derived claim must survive a restart of etcd, even if it could not be published before.
+                // A claim derived from the published mark must survive an etcd restart, even if it has not been
+                // published yet.
                 Optional.ofNullable(previous.get(id))
                         .filter(loss -> id.equals(localId) && loss.expected().equals(record.localMark()))
                         .or(() -> claimedRollback(id, record))
@@ -1055,7 +1062,10 @@ public final class RollbackDetector implements AutoCloseable {
         }
     }
 
-    /** Returns the rollback that a member's record states or, for the local member, that its mark implies. */
+    /**
+     * Returns the rollback reported in a member's record. For the local member, a rollback can also be derived from the
+     * record's mark.
+     */
     private Optional<Loss> claimedRollback(MemberId id, PersistedState record) {
         boolean isEarlierInvocation =
                 id.equals(localId) && isStartupChecked() && !Objects.equals(invocationId, record.invocationId());
@@ -1082,8 +1092,9 @@ public final class RollbackDetector implements AutoCloseable {
 
     /**
      * Publishes new findings immediately and an advanced mark periodically. The local mark is published only after the
-     * startup was checked against the mark already in etcd. The claims in the local record are carried over, because they
-     * may be findings that this agent lost with its disk. Other claims are not, so that they end with their key.
+     * startup was checked against the mark already in etcd. The claims in the local record are carried over, because
+     * they may be findings that this agent lost with its disk. Claims from other records are not republished, so that
+     * they are dropped when their key is deleted.
      */
     private void publish(MemberId id, PersistedState published, Optional<KeyValue> localEntry, EtcdFailover etcd)
             throws EtcdException {

@@ -12,7 +12,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A JSON file of agent state. None of these files is essential for startup, so an unreadable one is moved aside and
+ * A JSON file of agent state. State files are not essential for startup, so an unreadable file is moved aside and
  * treated as missing.
  *
  * @param <T> the content type, which must be a public record because its fields are validated by reflection

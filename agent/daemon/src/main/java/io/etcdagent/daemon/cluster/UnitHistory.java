@@ -57,7 +57,7 @@ public final class UnitHistory {
             Phase phase,
             Optional<String> stoppedInvocation) {
 
-        /** Returns whether this is a completed explicit stop that keeps etcd down. */
+        /** Returns whether this is a maintenance stop that has stopped etcd and is keeping it down. */
         public boolean isKeepingMemberDown() {
             return state == OperationState.RUNNING && kind == OperationKind.STOP && phase == Phase.HOOK;
         }
@@ -83,7 +83,8 @@ public final class UnitHistory {
         }
 
         /**
-         * Returns whether the operation also started the next invocation. An explicit stop does so only if it failed.
+         * Returns whether the operation also started the next invocation. A maintenance stop restarts etcd only if the
+         * operation fails.
          */
         boolean hasRestarted(Optional<String> invocationId) {
             return (kind != OperationKind.STOP || PhaseRules.hasReachedStart(kind, phase)) && hasStopped(invocationId);
@@ -108,8 +109,8 @@ public final class UnitHistory {
          *
          * @param startPending whether the agent was about to start etcd outside an operation when this observation
          *     was made
-         * @param lastOperation must be read after the later observation, or a stop shown by that observation could be
-         *     missing
+         * @param lastOperation must be read after {@code current} was observed, so that it includes any stop that
+         *     {@code current} reflects
          */
         Optional<ExternalChangeKind> detectExternalChange(
                 Invocation current, boolean startPending, Optional<LastOperation> lastOperation) {
@@ -203,7 +204,7 @@ public final class UnitHistory {
                 ? Optional.empty()
                 : lastHistory.invocation().detectExternalChange(current, startPending, lastOperation);
         if (lastHistory != null && lastHistory.downSinceReboot()) {
-            // The agent can be up before etcd. The first start after a reboot is not a restart.
+            // The agent may start before etcd. The first start after a reboot is not a restart.
             kind = kind.map(
                     detected -> detected == ExternalChangeKind.RESTARTED ? ExternalChangeKind.REBOOTED : detected);
         }

@@ -114,7 +114,7 @@ final class ConfigParser {
         if (ca.isEmpty() && certificate.isPresent()) {
             errors.add(Setting.CERT.variable() + " requires " + Setting.CACERT.variable());
         }
-        // With a discovered endpoint, a missing CA is only reported as a problem, and the agent still starts.
+        // If the endpoint was discovered, a missing CA is reported as a problem but does not prevent startup.
         if (ca.isEmpty()
                 && values.isSet(Setting.ENDPOINT)
                 && value(Setting.ENDPOINT).startsWith("https:")) {
@@ -269,7 +269,7 @@ final class ConfigParser {
         require(port > 0, text);
         String address = parts.group(1) == null ? parts.group(2) : parts.group(1);
         try {
-            // No DNS lookup happens, because the pattern accepts only IP literals.
+            // This does not trigger a DNS lookup, because the pattern accepts only IP literals.
             return new InetSocketAddress(InetAddress.getByName(address), port);
         } catch (UnknownHostException e) {
             throw new IllegalArgumentException(text, e);

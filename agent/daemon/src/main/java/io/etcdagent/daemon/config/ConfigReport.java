@@ -184,7 +184,7 @@ public record ConfigReport(
         return errors.isEmpty() && problems.stream().noneMatch(ConfigProblem::blocking);
     }
 
-    /** Prints the settings, the discovered etcd configuration and the problems. Errors are left to the caller. */
+    /** Prints the settings, the discovered etcd configuration and the problems. Does not print the errors. */
     public void print(PrintStream out) {
         List<List<String>> rows = new ArrayList<>();
         for (Setting setting : Setting.values()) {

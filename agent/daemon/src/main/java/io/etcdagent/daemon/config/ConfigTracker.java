@@ -18,8 +18,8 @@ import org.slf4j.LoggerFactory;
  * Keeps the discovered part of the configuration up to date, so that the agent detects a changed etcd endpoint.
  *
  * <p>Discovery calls systemctl, so it is repeated only for a new etcd process and while etcd does not respond. It is
- * never repeated for a process whose settings have been read: an edited config file describes the next start, not that
- * process. Thread-safe.
+ * never repeated for a process whose settings have already been read, because changes to the config file take effect
+ * only at the next start. Thread-safe.
  */
 public final class ConfigTracker {
 
@@ -84,7 +84,10 @@ public final class ConfigTracker {
         current = latest;
     }
 
-    /** Settings from the unit's files are unreliable if a file is unreadable, or if a wrapper may add settings. */
+    /**
+     * Returns whether the result is reliable. Settings from the unit's files are unreliable if a file is unreadable, or
+     * if a wrapper may add settings.
+     */
     private static boolean isReliable(DiscoveryResult result) {
         EtcdSettings settings = result.member().map(LocalMember::settings).orElse(null);
         if (settings == null) {

@@ -69,8 +69,8 @@ public final class SettingValues {
     }
 
     /**
-     * Returns the effective value, or empty if there is none. An empty variable counts as unset if the setting has no
-     * default. Otherwise it is returned as is, and fails to parse.
+     * Returns the effective value, or empty if there is none. An empty variable is treated as unset if the setting has
+     * no default. Otherwise it is returned as is, and fails to parse.
      */
     Optional<SourcedValue<String>> get(Setting setting) {
         SourcedValue<String> explicitValue = variables.get(setting.variable());

@@ -41,8 +41,8 @@ public final class AgentRegistry implements AutoCloseable {
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(500);
 
     /**
-     * Limits how long it takes to detect that the local member or the cluster key was replaced. Must be shorter than the time for which a
-     * new rollout waits for missing agents.
+     * Limits how long it takes to detect that the local member or the cluster key was replaced. Must be shorter than
+     * the rollout planner's timeout for agent registration.
      */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(3);
 
@@ -86,7 +86,7 @@ public final class AgentRegistry implements AutoCloseable {
         return entries.stream().map(FORMAT::tryRead).flatMap(Optional::stream).toList();
     }
 
-    /** Returns the lease of this agent's entry, if registered, for other keys that must expire with the agent. */
+    /** Returns the lease of this agent's entry, if registered. Other keys can use it to expire with the agent. */
     public Optional<LeaseId> lease() {
         return Optional.ofNullable(lease);
     }

@@ -56,7 +56,7 @@ public sealed class CoordinationException extends Exception {
         super(message, cause);
     }
 
-    /** Returns whether etcd was reachable, but its keys or values were rejected. */
+    /** Returns whether etcd was reachable, but the stored data is invalid or too large. */
     public boolean isCausedByInvalidData() {
         return this instanceof UnsupportedFormatException
                 || (getCause() instanceof EtcdException cause && cause.kind() == EtcdException.Kind.TOO_LARGE);

@@ -13,7 +13,7 @@ import java.util.Optional;
 
 /**
  * The etcd key that records which member is down for maintenance. While it exists, no other agent stops a member. It
- * has no lease, because it must survive when its owner is paused, partitioned or killed.
+ * has no lease, because it must persist even if its owner is paused, partitioned or killed.
  *
  * <p>Every write is conditional and is followed by a read to determine its outcome, because a condition also fails if
  * an earlier attempt of the same write succeeded but its response was lost.
@@ -147,8 +147,7 @@ public final class DisruptionRecord {
     }
 
     /**
-     * Creates the record, in a transaction that requires that the lock key still exists and that there is no record
-     * yet.
+     * Atomically creates the record if the lock key still exists and there is no record yet.
      *
      * @throws CoordinationException if the record was not created, or the outcome is unknown
      */
@@ -186,7 +185,8 @@ public final class DisruptionRecord {
     }
 
     /**
-     * Reads an owned record again. Use this after a write with an unknown outcome, which may have changed its revision.
+     * Rereads the caller's record. Use this after a write with an unknown outcome, which may have changed the record's
+     * revision.
      */
     public StoredDisruption reread(StoredDisruption ownedRecord) throws CoordinationException {
         return read().filter(current -> current.token() == ownedRecord.token())

@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** The rules for fields that API requests and values in etcd have in common. An absent field satisfies every rule. */
+/** Validation rules shared by API requests and values stored in etcd. An absent field satisfies every rule. */
 public final class FieldRules {
 
     /** Thrown when a field of a value in etcd violates its rule. */
@@ -31,7 +31,7 @@ public final class FieldRules {
 
     private FieldRules() {}
 
-    /** Throws an exception that names the field unless it is valid. */
+    /** Throws an exception that names the field if {@code valid} is false. */
     public static void require(String field, boolean valid) throws InvalidFieldException {
         if (!valid) {
             throw new InvalidFieldException(field);

@@ -73,12 +73,12 @@ public final class InvalidValues {
                 requests.add("del \"" + from + "\" \"" + KeyValue.escape(key) + "\"");
                 from = KeyValue.escape(key + '\0');
             }
-            // A prefix ends with a slash, and the next character is a zero.
+            // The prefix ends with '/', so the range end is the next ASCII character, '0'.
             requests.add("del \"" + from + "\" \"" + prefix.substring(0, prefix.length() - 1) + "0\"");
             return requests;
         }
 
-        /** An argument cannot contain a NUL, but a transaction accepts escape sequences. */
+        /** Builds an {@code etcdctl txn} command. Unlike command-line arguments, its input can encode a NUL byte. */
         private static String transaction(String etcdctl, List<String> requests) {
             return requests.stream()
                     .map(ShellWords::quote)
@@ -86,13 +86,13 @@ public final class InvalidValues {
         }
     }
 
-    /** The first step for a value that a newer agent may have written. */
+    /** The first step to suggest for a value that a newer agent may have written. */
     public static final NextStep COMPARE_VERSIONS =
             new NextStep("Upgrade this agent if another one is newer. To list their versions", "etcd-agentctl agents");
 
     private static final Logger log = LoggerFactory.getLogger(InvalidValues.class);
 
-    /** Further invalid keys are reported once these have been removed. */
+    /** Invalid keys beyond this limit are reported after the first ones have been removed. */
     private static final int MAX_FINDINGS_PER_SECTION = 10;
 
     private final EtcdFailover etcd;
@@ -153,7 +153,7 @@ public final class InvalidValues {
                 command);
     }
 
-    /** Checks the sections that have changed. Stops at the first failed read, which the next call repeats. */
+    /** Checks the sections that have changed. Stops at the first failed read, which the next call retries. */
     public void checkChanges() {
         for (Section section : sections) {
             if (!changedSections.remove(section.key())) {

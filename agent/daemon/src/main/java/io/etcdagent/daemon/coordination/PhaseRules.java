@@ -88,7 +88,7 @@ public final class PhaseRules {
      */
     public static boolean isCommittedMembershipChange(OperationKind kind, Phase phase) {
         if (kind == OperationKind.UPDATE_PEER_URL) {
-            // From the start phase on, crash recovery completes it like a restart.
+            // From the start phase on, crash recovery treats the operation as a restart.
             return phase == Phase.UPDATE;
         }
         return kind.changesMembership() && MEMBERSHIP_CHANGE_COMMITTED.contains(phase);

@@ -161,8 +161,8 @@ public final class RestartLock {
     }
 
     /**
-     * Throws unless an agent or {@code etcdctl lock} may have created the queue entry. An invalid entry still holds its
-     * place in the queue.
+     * Checks that the queue entry could have been created by an agent or by {@code etcdctl lock}. An invalid entry
+     * still holds its place in the queue.
      */
     public static void validate(KeyValue entry) throws CoordinationException.UnsupportedFormatException {
         if (entry.lease() == 0) {
@@ -182,7 +182,7 @@ public final class RestartLock {
         try {
             return new Claim(createKey(claimant, lease), requestedNanos);
         } catch (CoordinationException e) {
-            // The key may have been created anyway, and would block all others until its lease expires.
+            // The key may have been created anyway, and would block all other claims until its lease expires.
             revoke(lease);
             throw e;
         }
@@ -243,8 +243,9 @@ public final class RestartLock {
         /**
          * Returns how long the lock may still be relied on. Zero or negative if it may already be lost.
          *
-         * <p>The TTL, minus a margin, is counted on the local monotonic clock from when the last confirmed keep-alive
-         * was <em>sent</em>. etcd keeps the lease at least that long, and extends it after each leader change.
+         * <p>The TTL, minus a margin, is counted on the local monotonic clock from when the last acknowledged
+         * keep-alive was <em>sent</em>. etcd keeps the lease at least that long, and extends it after each leader
+         * change.
          */
         public Duration remainingValidity() {
             return leaseExpired ? Duration.ZERO : Duration.ofNanos(validUntilNanos - time.nanos());

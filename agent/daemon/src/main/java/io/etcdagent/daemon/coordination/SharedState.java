@@ -53,7 +53,9 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(SharedState.class);
 
-    /** The minimum delay between watches, which prevents a busy loop if the cluster ends every watch immediately. */
+    /**
+     * The minimum delay between watch attempts, which prevents a busy loop if the cluster ends every watch immediately.
+     */
     private static final Duration INITIAL_BACKOFF = Duration.ofMillis(300);
 
     /**
@@ -61,7 +63,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
      */
     private static final Duration CACHE_TTL = Duration.ofMinutes(1);
 
-    /** Bounds the cache, because a value in etcd can determine which key is read next. */
+    /** Bounds the cache, because some of the keys to read are taken from values in etcd. */
     private static final long MAX_CACHED_CHARS = 512 << 10;
 
     private static final int MAX_CACHE_ENTRIES = 256;
@@ -146,7 +148,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         listeners.add(new Listener(keyPrefix, callback));
     }
 
-    /** Registers a task that runs after each poll that has reached etcd. It may block, but delays the next poll. */
+    /** Registers a task that runs after each poll that reaches etcd. A task that blocks delays the next poll. */
     public void addPollTask(Runnable task) {
         pollTasks.add(task);
     }

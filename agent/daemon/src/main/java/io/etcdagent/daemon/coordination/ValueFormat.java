@@ -77,7 +77,7 @@ public final class ValueFormat<T extends Record> {
         }
     }
 
-    /** Returns whether {@link #read} rejects the value, although a newer agent may have written it. */
+    /** Returns whether {@link #read} rejects the value and a newer agent may have written it. */
     public boolean isPossiblyNewer(KeyValue entry) {
         try {
             read(entry);

@@ -36,11 +36,11 @@ import java.util.concurrent.Semaphore;
 public final class DataReader {
 
     /**
-     * The concurrency limits are derived from the 32 MiB heap. The agent itself needs about 10 MiB, and the 3 MiB young
-     * generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB of prefix
-     * statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot holds almost
-     * nothing, and a watch holds one 2 MiB response. The worst case, three scans and two watches, is 3 * 4.5 + 2 * 2 =
-     * 17.5 MiB.
+     * The maximum number of concurrent reads, derived from the 32 MiB heap. The agent itself needs about 10 MiB, and
+     * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB
+     * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot holds
+     * almost nothing, and a watch holds one 2 MiB response. The worst case, three scans and two watches, is 3 * 4.5 + 2
+     * * 2 = 17.5 MiB.
      *
      * <p>Watches have a separate limit, because they can run for days and must not starve other reads.
      */
@@ -49,7 +49,7 @@ public final class DataReader {
     /** See {@link #MAX_READS}. */
     private static final int MAX_WATCHES = 2;
 
-    /** The memory budget for the per-prefix statistics. Beyond it, the smallest prefixes are merged. */
+    /** The memory budget for the per-prefix statistics. If it is exceeded, the smallest prefixes are merged. */
     private static final long MAX_PREFIX_BYTES = 2 << 20;
 
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);

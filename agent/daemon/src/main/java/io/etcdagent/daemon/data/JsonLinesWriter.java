@@ -15,8 +15,9 @@ import java.nio.charset.StandardCharsets;
 import java.util.Base64;
 
 /**
- * Writes {@link InspectLine}s as JSON lines. Lines with keys are encoded by hand and incrementally, because there may
- * be millions of them, and there is no memory for a second copy of a large value or of a lease's keys.
+ * Writes {@link InspectLine}s as JSON lines. Lines with keys are encoded incrementally without the JSON serializer,
+ * because there may be millions of them and the heap is too small for a second copy of a large value or of a lease's
+ * keys.
  *
  * <p>Except for very long lines, output is flushed only at line boundaries, so that a problem line can follow after a
  * failure.

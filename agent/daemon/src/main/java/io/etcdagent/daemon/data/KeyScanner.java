@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Reads a key range from one member in pages, all at the revision of the first page. At most two pages are in memory at
- * a time, or one if it is large.
+ * a time. If the current page is large, the next one is not prefetched.
  *
  * <p>Only the first page may require a quorum. After that, the member has applied the revision, so the remaining pages
  * use serializable reads.

@@ -8,8 +8,8 @@ import java.util.Arrays;
  *
  * <p>For each request, etcd counts all keys up to the end of the requested range, regardless of the limit. Requesting
  * the entire remaining range for every page would therefore take quadratic time. Instead, each request covers only a
- * <em>subrange</em>: the keys that share their first {@link #depth} bytes with the start key. The subrange is narrowed if it
- * spans many pages, and widened if it holds less than half a page. A poor estimate affects only performance.
+ * <em>subrange</em>: the keys that share their first {@link #depth} bytes with the start key. The subrange is narrowed
+ * if it spans many pages, and widened if it holds less than half a page. A poor estimate affects only performance.
  *
  * <p>Invariant: all keys in the range before {@link #from} have been read, and none at or after it.
  */
@@ -47,7 +47,10 @@ final class PagePlanner {
     private byte[] from;
     private int depth;
 
-    /** The amount by which {@link #depth} decreases after a small subrange. Doubles with each consecutive small subrange. */
+    /**
+     * The amount by which {@link #depth} decreases after a small subrange. Doubles with each consecutive small
+     * subrange.
+     */
     private int depthStep = 1;
 
     private int limit;

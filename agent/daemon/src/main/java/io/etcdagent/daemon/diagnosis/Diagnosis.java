@@ -108,8 +108,8 @@ final class Diagnosis {
     }
 
     /**
-     * Returns whether the disk or the cluster confirms a logged data problem, which then exists however etcd exited. See
-     * {@link Failure#preconditions}.
+     * Returns whether the disk or the cluster confirms a logged data problem. A confirmed problem is reported
+     * regardless of how etcd exited. See {@link Failure#preconditions}.
      */
     private static boolean isConfirmed(Failure failure, List<ConditionResult> preconditions) {
         return failure.recovery() == RecoveryAdvice.RECOMMENDED

@@ -34,8 +34,8 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     private static final int MAX_LOG_LINES = 2000;
 
     /**
-     * How long an automatic restart counts as recent. Exceeds systemd's restart delay plus the time that etcd needs to
-     * fail again.
+     * How long an automatic restart is considered recent. Exceeds systemd's restart delay plus the time that etcd needs
+     * to fail again.
      */
     private static final Duration MAX_RESTART_AGE = Duration.ofMinutes(1);
 
@@ -50,7 +50,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     /**
      * Creates an instance without performing any I/O.
      *
-     * @param observer returns a fresh observation, or an empty one if none can be made
+     * @param observer returns a fresh observation, or an empty observation if the health check fails
      * @param localMember returns etcd's current settings
      * @param lastOperation returns the latest operation of this agent
      * @param highWaterMarks returns the log position that each member is known to have reached
@@ -74,7 +74,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
 
     /**
      * Diagnoses the member. Blocks for one health check, two journalctl calls and one systemctl call. If the member is
-     * down, reading the WAL takes up to 25 s more, as does checking the database file after a crash.
+     * down, reading the WAL adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
      */
     @Override
     public DiagnosisReport get() {

@@ -101,8 +101,8 @@ record DiskEvidence(
     }
 
     /**
-     * Met if the member has data, which requires a WAL: without one, etcd bootstraps regardless of the other files. A
-     * WAL on a separate disk does not count if the data directory is empty.
+     * Met if the member has data. This requires a WAL, because etcd bootstraps if there is no WAL, regardless of the
+     * other files. A WAL on a separate disk does not count if the data directory is empty.
      */
     static ConditionResult dataPresent(Evidence evidence) {
         return evaluateContents(evidence, DiskEvidence::hasData);
@@ -136,9 +136,10 @@ record DiskEvidence(
                         () -> ConditionResult.unknown("The WAL was not read. It can be read only while etcd is down."));
     }
 
-    /** Met if the WAL ends exactly where etcd's panic says that it does. */
+    /** Met if the WAL ends at exactly the index reported in etcd's panic. */
     static ConditionResult walEndsAtLoggedIndex(Evidence evidence) {
-        // A client can predict the WAL's last index and forge this line, so it must match the unit's exit status.
+        // A client can predict the WAL's last index and forge this line, so the line must be consistent with the unit's
+        // exit status.
         Matcher panic = LOST_ENTRIES.matcher(
                 ExitEvidence.exitLine(evidence).map(LogLine::message).orElse(""));
         if (!panic.find()) {
@@ -157,7 +158,7 @@ record DiskEvidence(
         });
     }
 
-    /** Met if etcd cannot start from the WAL. Never unmet, because etcd may reject more than the agent's reader does. */
+    /** Met if etcd cannot start from the WAL. Never unmet, because etcd may reject a WAL that the agent accepts. */
     static ConditionResult walUnusable(Evidence evidence) {
         return checkWal(
                 evidence,
@@ -243,7 +244,7 @@ record DiskEvidence(
                         + evidence.localLabel() + "."));
     }
 
-    /** Checks the cluster ID of the member at the local endpoint, or else the one in the WAL. */
+    /** Checks the cluster ID of the member at the local endpoint, falling back to the cluster ID in the WAL. */
     static ConditionResult clusterIdMismatch(Evidence evidence) {
         Optional<ClusterMismatch> mismatch = evidence.cluster().clusterMismatch();
         return mismatch.isPresent()
@@ -300,8 +301,8 @@ record DiskEvidence(
     }
 
     /**
-     * Returns the rollback claim if its term and index are ahead of those of the serving cluster. An agent
-     * publishes only committed positions, so such a record was forged, or was restored from a backup.
+     * Returns the rollback claim if its term or index is ahead of the serving cluster. An agent publishes only
+     * committed positions, so such a record was forged, or was restored from a backup.
      */
     static Optional<Claim> implausibleRollbackClaim(Evidence evidence) {
         ClusterView cluster = evidence.cluster();
@@ -366,7 +367,10 @@ record DiskEvidence(
                                 : "."));
     }
 
-    /** Returns why the local data may contain acknowledged writes that its serving cluster lacks, or empty if not. */
+    /**
+     * Returns why the local data may contain acknowledged writes that the serving cluster lacks, or empty if there is
+     * no such risk.
+     */
     static Optional<String> findRiskOfWriteLoss(Evidence evidence) {
         DiskEvidence disk = evidence.disk().orElse(null);
         if (disk == null || evidence.cluster().servingVoters().stream().allMatch(evidence::isLocal)) {
@@ -396,10 +400,10 @@ record DiskEvidence(
     }
 
     /**
-     * Returns whether another member may have been started with force-new-cluster. That keeps the cluster ID, removes
-     * all other members, and drops the entries that the member had not committed (restartAsStandaloneNode in etcd 3.5).
-     * New writes soon overtake the local commit index, and a compaction makes the hashes incomparable, so the member
-     * list is the only lasting evidence.
+     * Returns whether another member may have been started with {@code --force-new-cluster}. That flag keeps the
+     * cluster ID, removes all other members, and drops the entries that the member had not committed
+     * (restartAsStandaloneNode in etcd 3.5). New writes soon overtake the local commit index, and a compaction makes
+     * the hashes incomparable, so the member list is the only lasting evidence.
      */
     private boolean mayBeForkedFrom(Evidence evidence) {
         List<Member> remaining = evidence.members().stream()

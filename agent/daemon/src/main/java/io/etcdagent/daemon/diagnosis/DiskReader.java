@@ -33,14 +33,14 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the file names in the local member's data directory and, while etcd is down, its WAL. Time and memory are
- * bounded. Thread-safe.
+ * Inspects the local member's data directory and database file and, while etcd is down, its WAL. Run time and memory
+ * usage are bounded. Thread-safe.
  */
 public final class DiskReader {
 
     /**
-     * Applies to the WAL and to the database file separately. It is enough for about a gigabyte on a busy host, and both
-     * reads together end within the 60 s that etcd-agentctl waits for a response.
+     * Applies to the WAL and to the database file separately. It is enough for about a gigabyte on a busy host, and
+     * both reads together stay within the 60 s timeout of etcd-agentctl.
      */
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(25);
 
@@ -140,8 +140,8 @@ public final class DiskReader {
     }
 
     /**
-     * Returns the members that the database file lists, or none if the file is missing or unreadable. Learners are
-     * included, because etcd 3.5.16 does not record their promotion in this file.
+     * Returns the members that the database file lists, or an empty set if the file is missing or unreadable. Learners
+     * are included, because etcd 3.5.16 does not record their promotion in this file.
      */
     private static Set<MemberId> readMembers(Path file) {
         try {

@@ -48,7 +48,10 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous) {
                 .replaceAll("?");
     }
 
-    /** Returns the invocation that explains the failure: the previous one if the current one may still fail like it. */
+    /**
+     * Returns the invocation that explains the failure. This is the previous invocation if the current invocation may
+     * still fail in the same way.
+     */
     InvocationLog relevantInvocation() {
         return InvocationLog.fromLatest(isPreviousRelevant() ? previous : current);
     }

@@ -52,7 +52,7 @@ record Evidence(
     private static final Pattern ID_MISMATCH =
             Pattern.compile("streaming request ignored \\(ID mismatch|ignored streaming request; ID mism");
 
-    /** How long a member may take to catch up after its start before it counts as stalled. */
+    /** How long a member may take to catch up after its start before it is considered stalled. */
     private static final Duration CATCH_UP_TIMEOUT = Duration.ofMinutes(1);
 
     /** A three-valued predicate on the evidence. */
@@ -123,7 +123,7 @@ record Evidence(
 
     /**
      * Returns the ID that the local member reported. If it has never responded, falls back to the member with the local
-     * peer URL, and then to the owner of the WAL if that belongs to this cluster.
+     * peer URL, and then to the owner of the WAL if the WAL belongs to this cluster.
      */
     Optional<MemberId> localId() {
         return cluster()
@@ -295,7 +295,7 @@ record Evidence(
 
     /**
      * Met if etcd has been running for a while, and either has not become ready or fails to serve although it follows a
-     * leader. A ready member that does not respond may only be rejecting this agent.
+     * leader. A ready member that does not respond may just be rejecting this agent's requests.
      */
     ConditionResult stalled() {
         UnitState unit = observation.unit().orElse(null);
@@ -396,7 +396,7 @@ record Evidence(
 
     /** Met if peers expected a different member ID, which means that etcd may have run with another member's data. */
     ConditionResult peersExpectAnotherId() {
-        // Anyone who can reach the peer port can cause such a line.
+        // Any host that can reach the peer port can trigger this log line.
         boolean ownsWal = disk.flatMap(data -> data.walOwner(cluster()))
                 .filter(this::isLocal)
                 .isPresent();
@@ -471,8 +471,8 @@ record Evidence(
     }
 
     /**
-     * Met if systemd could not set up the execution environment. etcd then logs nothing, and the unit exits with a status
-     * of 200 or higher (systemd.exec(5), "Process Exit Codes").
+     * Met if systemd could not set up the execution environment. etcd then logs nothing, and the unit exits with a
+     * status of 200 or higher (systemd.exec(5), "Process Exit Codes").
      */
     ConditionResult unitSetupFailed() {
         return ConditionResult.metIfPresent(observation

@@ -26,8 +26,8 @@ final class ExitEvidence {
     private ExitEvidence() {}
 
     /**
-     * Returns the reason why etcd cannot have exited with an error, whatever its log says. A client can write to the
-     * log, but it cannot change what systemd has recorded.
+     * Returns a message if the unit state shows that etcd did not exit with an error, regardless of the log. A client
+     * can forge log lines, but not the unit state.
      */
     static Optional<String> contradiction(Evidence evidence) {
         UnitState unit = evidence.observation().unit().orElse(null);
@@ -46,7 +46,7 @@ final class ExitEvidence {
                 : Optional.empty();
     }
 
-    /** Returns the log line with which etcd exited, or empty if it did not exit or the log is outdated. */
+    /** Returns the error that etcd logged when it exited, or empty if it did not exit or the log is outdated. */
     static Optional<LogLine> exitLine(Evidence evidence) {
         InvocationLog invocation = evidence.invocationLog();
         UnitState unit = evidence.observation().unit().orElse(null);
@@ -87,7 +87,7 @@ final class ExitEvidence {
                 : ConditionResult.unmet("etcd did not fail to create its data directory.");
     }
 
-    /** Met if etcd cannot create its default data directory, which therefore never held the member's data. */
+    /** Met if etcd cannot create its default data directory. That directory cannot have held the member's data. */
     static ConditionResult needsDataDirectorySetting(Evidence evidence) {
         return cannotCreateDataDirectory(evidence).isMet()
                 ? ConditionResult.metIfPresent(evidence.localConfig()

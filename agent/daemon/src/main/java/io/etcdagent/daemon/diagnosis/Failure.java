@@ -15,14 +15,15 @@ import org.jspecify.annotations.Nullable;
  * A known etcd failure and how to recognize it. The failure is diagnosed if all conditions in {@code proof} are met, or
  * if a log line matches and no precondition is unmet. Texts may contain the placeholders of {@link Evidence#expand}.
  *
- * @param logPatterns alternative patterns for the {@linkplain LogLine#message message} of a log line; empty if the failure is not logged
+ * @param logPatterns alternative patterns for the {@linkplain LogLine#message message} of a log line; empty if the
+ *     failure is not logged
  * @param preconditions the conditions that confirm a matching line, which may be old or forged. If a recovery is
  *     recommended, they must include evidence from the disk or the cluster
  * @param proof the conditions that prove the failure without a log line; empty if a log line is required
- * @param exclusions alternative conditions under which a more specific failure is reported instead
+ * @param exclusions if any of these conditions is met, a more specific failure is reported instead
  * @param description a one-sentence summary of the failure
  * @param explanation background that links the evidence to the description
- * @param advice the next steps, which precede those of a recommended recovery
+ * @param advice the next steps, listed before the steps of a recommended recovery
  * @param suggestStart whether to suggest a start as the last step, provided that the data is usable
  * @param warning the actions that the operator must avoid
  * @param recovery whether replacing the member fixes the failure, provided that all conditions are met
@@ -66,11 +67,11 @@ record Failure(
         DATA,
         /** Describes only how the unit stopped, which is irrelevant if the data is unusable. */
         UNIT_STATE,
-        /** Has many possible causes, and is only reported if no earlier entry of the catalog matches. */
+        /** Has many possible causes, and is reported only if no earlier entry of the catalog matches. */
         SYMPTOM,
         /** Explains etcd's exit line without a log pattern. */
         EXIT,
-        /** Like {@link #EXIT}, but only reported if no other failure explains the exit. */
+        /** Like {@link #EXIT}, but reported only if no other failure explains the exit. */
         FALLBACK
     }
 

@@ -33,8 +33,8 @@ import java.util.regex.Pattern;
 
 /**
  * The etcd failures that need specific advice. Any other exit is classified by the startup stage that etcd reached (see
- * {@link InvocationLog}), so an error that only needs to be quoted requires no entry. {@link Failure} documents the
- * parts of an entry. The test resource {@code log-samples.txt} contains matching lines from each etcd version.
+ * {@link InvocationLog}), so an error needs no entry if quoting its log line is sufficient. {@link Failure} documents
+ * the parts of an entry. The test resource {@code log-samples.txt} contains matching lines from each etcd version.
  *
  * <p>The order matters: a log line belongs to the first entry that matches it, and the first of several equally severe
  * failures is reported as the cause.
@@ -719,7 +719,7 @@ final class FailureCatalog {
     /** A failure whose pattern matches the message of a log line, with the matching part. */
     record LogMatch(Failure failure, LogLine line, String match) {
 
-        /** The length of the prefix and the suffix that locate a match in the raw line, which has other fields too. */
+        /** The number of characters at each end of a match that are used to locate it in the raw log line. */
         private static final int ANCHOR_LENGTH = 12;
 
         /** Returns the line, truncated around the match. */

@@ -45,7 +45,7 @@ record InvocationLog(List<LogLine> lines) {
 
     private static final String PANIC_PREFIX = "panic: ";
 
-    /** Applies to the text of a line. For a memory fault, the line before "fatal error" has the cause. */
+    /** Matches the raw line. For a memory fault, the cause is on the line before "fatal error". */
     private static final Pattern CRASH =
             Pattern.compile(PANIC_PREFIX + "|fatal error: (?!fault$)|unexpected fault address |\\{\"level\":\"panic\"");
 
@@ -112,7 +112,7 @@ record InvocationLog(List<LogLine> lines) {
                 : Stage.UNKNOWN;
     }
 
-    /** Returns the last fatal error. etcd has survived any earlier one, which must therefore be forged. */
+    /** Returns the last fatal error. Any earlier fatal error must be forged, because etcd kept running after it. */
     Optional<LogLine> exitLine() {
         int last = lastIndexOf(InvocationLog::isExit, lines);
         if (last < 0) {
@@ -139,7 +139,7 @@ record InvocationLog(List<LogLine> lines) {
                 .reduce((first, second) -> second);
     }
 
-    /** Returns the lines that can tell why etcd exited. No other line is evidence of a fatal failure. */
+    /** Returns the lines that may explain why etcd exited. Only these lines are evidence of a fatal failure. */
     List<LogLine> exitReport() {
         Optional<LogLine> exitLine = exitLine();
         return Stream.of(

@@ -31,7 +31,9 @@ final class NextSteps {
 
     private NextSteps() {}
 
-    /** Suggests a start, unless it could bootstrap an empty cluster or revive one that was rebuilt. */
+    /**
+     * Suggests a start, unless it could bootstrap an empty cluster or revive a cluster that was replaced by a rebuild.
+     */
     static List<NextStep> start(Evidence evidence) {
         if (OtherClusters.findSuccessor(evidence.cluster()).isPresent()) {
             return List.of(
@@ -60,8 +62,8 @@ final class NextSteps {
     }
 
     /**
-     * Returns the options for a member that may have committed entries that the serving cluster lacks, as after
-     * force-new-cluster on a stale member.
+     * Returns the options for a member whose committed entries may be missing from the serving cluster, for example
+     * after a stale member was started with {@code --force-new-cluster}.
      */
     static List<NextStep> keepOrReplace(Evidence evidence) {
         List<String> servingHosts = evidence.cluster().servingVoters().stream()
@@ -79,7 +81,9 @@ final class NextSteps {
         return steps;
     }
 
-    /** Returns the steps for a data problem that etcd has logged, but that neither the disk nor the cluster confirms. */
+    /**
+     * Returns the steps for a data problem that etcd has logged, but that neither the disk nor the cluster confirms.
+     */
     static List<NextStep> confirmFirst() {
         return List.of(
                 new NextStep("The log alone is not conclusive. To check again", DIAGNOSE),
@@ -121,8 +125,8 @@ final class NextSteps {
     }
 
     /**
-     * Returns whether systemd keeps restarting a member without data while no quorum is known. Only a running peer
-     * keeps such a member from bootstrapping, and a rebuild stops that peer.
+     * Returns whether systemd keeps restarting a member without data while no voter is serving. Only a running peer
+     * prevents that member from bootstrapping a new cluster, and a rebuild stops that peer.
      */
     private static boolean mayBootstrapOnRestart(Evidence evidence) {
         boolean restartPending = !isRunning(evidence)
@@ -139,7 +143,9 @@ final class NextSteps {
         return discard(evidence, "stray cluster", /* needsStop= */ true);
     }
 
-    /** Suggests no stop, because the recovery stops a stalled member itself once its gates have passed. */
+    /**
+     * Omits the step that stops etcd, because the recovery stops a stalled member itself once its gates have passed.
+     */
     static List<NextStep> replaceStalledMember(Evidence evidence) {
         List<NextStep> steps = new ArrayList<>(
                 List.of(NextStep.manual("Only if the member does not catch up, follow the remaining steps.")));
@@ -147,7 +153,10 @@ final class NextSteps {
         return steps;
     }
 
-    /** Intact data may contain unique writes, so the operator must override a gate to replace the member. */
+    /**
+     * Returns the steps that replace a member with intact data. They require a gate override, because the data may
+     * contain writes that exist nowhere else.
+     */
     private static List<NextStep> discard(Evidence evidence, String reason, boolean needsStop) {
         String command = RECOVER + " --override data-unusable --reason " + ShellWords.quote(reason);
         return replace(evidence, command, needsStop).stream()
@@ -195,8 +204,8 @@ final class NextSteps {
             if (otherMembers.stream().anyMatch(member -> !cluster.isServing(member))) {
                 steps.add(diagnoseUnhealthyPeers(evidence, "To start the other members with their data if possible"));
             }
-            // The cluster has a quorum, so some serving voters were rolled back. Replacing one requires the others
-            // to be healthy, which would deadlock.
+            // The cluster has a quorum, so some serving voters were rolled back. None of them can be replaced, because
+            // a replacement requires the other voters to be healthy.
             steps.add(RollbackDetector.acceptStep("To continue with the data of the serving members")
                     .on(cluster.servingVoters().get(0).hostName()));
             steps.add(new NextStep("Check again on this host", DIAGNOSE));
@@ -229,7 +238,10 @@ final class NextSteps {
                 .onlyIf(Condition.QUORUM_LOST);
     }
 
-    /** While the agent verifies a start, it refuses another start and undoes a manual stop within seconds. */
+    /**
+     * Returns whether the agent is verifying a start. During that phase, it refuses another start and restarts a
+     * manually stopped etcd within seconds.
+     */
     private static boolean isAgentStartingEtcd(Evidence evidence) {
         return evidence.lastOperation()
                 .filter(operation -> operation.state() == OperationState.RUNNING

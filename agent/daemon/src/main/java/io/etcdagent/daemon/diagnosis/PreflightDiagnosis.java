@@ -28,8 +28,8 @@ public final class PreflightDiagnosis {
         boolean exitQuoted = !report.healthy() && findings.stream().anyMatch(finding -> finding.evidence() != null);
         if (!report.healthy()
                 && preflight.findings().stream().anyMatch(finding -> finding.kind() == Kind.START_BLOCKED)) {
-            // etcd's exit and its missing data are only consequences of the start inhibitor. A lost quorum is not, and
-            // this host may have the last backup.
+            // etcd's exit and its missing data are only consequences of the start inhibitor. Keep the quorum findings,
+            // because they have a separate cause and this host may have the last backup.
             findings.removeIf(finding -> !QUORUM_FINDINGS.contains(finding.id()));
         }
         for (PreflightFinding finding : preflight.findings()) {

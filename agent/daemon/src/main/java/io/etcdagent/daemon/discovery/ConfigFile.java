@@ -31,12 +31,13 @@ import org.snakeyaml.engine.v2.nodes.ScalarNode;
 import org.snakeyaml.engine.v2.nodes.Tag;
 
 /**
- * etcd's YAML config file. Its keys are flag names, except for TLS, which has two separate sections.
+ * etcd's YAML config file. Its keys are flag names, except for the TLS settings, which are in two separate sections.
  *
  * @param text the content of the file
  * @param settings the values by flag name
  * @param topLevelKeys the keys of the settings outside any section
- * @param misplacedKeys the TLS settings that etcd silently ignores because they are in the wrong section, as {@code KEY} or {@code SECTION.KEY}
+ * @param misplacedKeys the TLS settings that etcd silently ignores because they are in the wrong section, as {@code
+ *     KEY} or {@code SECTION.KEY}
  */
 public record ConfigFile(
         Path path, String text, Map<String, String> settings, List<String> topLevelKeys, List<String> misplacedKeys) {
@@ -115,8 +116,8 @@ public record ConfigFile(
     }
 
     /**
-     * Returns the content with some top-level keys replaced. Other values keep their spelling and quoting, because etcd
-     * reads YAML 1.1, in which {@code yes} and {@code "yes"} differ.
+     * Returns the content with some top-level keys replaced. Other values keep their original form and quoting, because
+     * etcd reads YAML 1.1, in which {@code yes} and {@code "yes"} differ.
      *
      * @param removedKeys the lowercase keys to remove, matched case-insensitively
      * @param addedYaml a YAML mapping with the entries to add

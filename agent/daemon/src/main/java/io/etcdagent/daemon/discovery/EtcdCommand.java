@@ -37,7 +37,10 @@ public record EtcdCommand(
     private static final Pattern LAUNCHER =
             Pattern.compile("(?:.*/)?(?:env|nice|ionice|chrt|taskset|numactl|(?:ba|da)?sh)");
 
-    /** Matches what may precede etcd: options, numbers, assignments that etcd does not read, and further launchers. */
+    /**
+     * Matches the arguments that may precede etcd: options, numbers, assignments that etcd does not read, and further
+     * launchers.
+     */
     private static final Pattern LAUNCHER_ARGUMENT = Pattern.compile(
             "exec|-[cnat]?[0-9]*|[0-9,-]+|--(?:interleave|cpunodebind|membind)=[\\w,-]+|(?!ETCD_)\\w+=(?:\\w*|\\$\\(nproc\\))|"
                     + LAUNCHER.pattern());
@@ -106,7 +109,7 @@ public record EtcdCommand(
         return inner.isEtcd() ? inner : this;
     }
 
-    /** Detects scripts, which may be named etcd but start the real binary with other arguments. */
+    /** Returns whether the program is a script. A script named etcd may start the real binary with other arguments. */
     static boolean isScript(Path program) {
         try (InputStream file = Files.newInputStream(program)) {
             return file.read() == '#' && file.read() == '!';
@@ -129,7 +132,7 @@ public record EtcdCommand(
         return argv.stream().skip(1).findFirst().filter(subcommand -> isEtcd() && PROXIES.contains(subcommand));
     }
 
-    /** Returns a variable unless it is empty, which etcd treats as unset (pkg/flags/flag.go). */
+    /** Returns a variable if it is set. Like etcd, treats an empty value as unset (pkg/flags/flag.go). */
     public Optional<SourcedValue<String>> variable(String name) {
         return Optional.ofNullable(environment.get(name))
                 .filter(variable -> !variable.value().isEmpty());

@@ -38,7 +38,7 @@ public final class EtcdDiscovery {
     private final Map<String, String> processEnvironment;
 
     /**
-     * Creates the discovery.
+     * Creates an instance.
      *
      * @param proc the mount point of procfs, normally {@code /proc}
      * @param processEnvironment the environment of this process, see {@link EnvironmentFile#read(Path, Map)}
@@ -113,7 +113,8 @@ public final class EtcdDiscovery {
         EtcdCommand command = buildCommand(service, errors, unreadableFiles).unwrap();
         Optional<EtcdCommand> process = readRunningCommand(service, command, new ArrayList<>());
         if (process.isPresent() && joinArguments(process.get()).equals(joinArguments(command))) {
-            // systemctl prints arguments without quotes, so only the process shows which are empty or contain spaces.
+            // systemctl prints arguments without quotes, so use those of the process to preserve empty arguments and
+            // spaces.
             command = new EtcdCommand(process.get().argv(), command.origin(), command.environment(), command.script());
         }
         Path directory = workingDirectory(service);
@@ -142,7 +143,7 @@ public final class EtcdDiscovery {
 
     /**
      * Returns whether systemd flags all units as needing a reload. Newer versions do so after any unit is enabled or
-     * disabled without a daemon-reload. systemd-journald.service serves as an unrelated unit to compare with.
+     * disabled without a daemon-reload. This is detected by checking an unrelated unit, systemd-journald.service.
      */
     private boolean isReloadNeededGlobally() throws UnitException {
         return SystemdUnit.readDefinition(systemctl, new UnitName("systemd-journald.service"))

@@ -19,13 +19,13 @@ public final class EtcdOutput {
     private static final Pattern READY = Pattern.compile("[\\d-]+ [\\d:.]+ I \\| embed: ready to serve client requests"
             + "|\\{(?:\"\\w+\":\"[^\"]*\",)*\"msg\":\"ready to serve client requests\"}");
 
-    /** Matches the lines in which etcd repeats its environment or its arguments, up to the first value. */
+    /** Matches the lines in which etcd logs its environment or its arguments, up to the first value. */
     private static final Pattern SETTING_PREFIX = Pattern.compile(
             "recognized (?:and used )?environment variable.{1,30}?ETCD_[^=\"]*\"?|\"msg\":\"Running: \"|\\sRunning: ");
 
     private EtcdOutput() {}
 
-    /** Removes the values from a line that repeats etcd's settings. etcd also logs the variables that it does not know. */
+    /** Removes the values from a log line that lists etcd's settings. etcd also logs unrecognized variables. */
     public static String redactSettings(String line) {
         Matcher matcher = SETTING_PREFIX.matcher(line);
         return matcher.find() ? line.substring(0, matcher.end()) + " (value omitted)" : line;
@@ -39,7 +39,7 @@ public final class EtcdOutput {
         return READY.matcher(line).matches();
     }
 
-    /** Returns why etcd exited. The reason is the last line, unless the usage text or a stack trace follows it. */
+    /** Returns the reason that etcd exited: the panic message, or else the last line before any usage text. */
     public static Optional<String> findExitReason(List<String> output) {
         List<String> lines = output.stream().filter(line -> !line.isBlank()).toList();
         int usage = lines.indexOf("Usage:");

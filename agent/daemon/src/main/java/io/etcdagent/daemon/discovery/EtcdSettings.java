@@ -16,7 +16,9 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** etcd's settings by flag name, each with its source. An empty value counts as unset, so etcd's default applies. */
+/**
+ * etcd's settings by flag name, each with its source. An empty value is treated as unset, so etcd's default applies.
+ */
 public final class EtcdSettings {
 
     private static final Pattern TRAILING_SLASHES = Pattern.compile("/+$");
@@ -29,7 +31,10 @@ public final class EtcdSettings {
             "initial-advertise-peer-urls", "http://localhost:2380",
             "initial-cluster-state", "new");
 
-    /** The settings that hold no secret. Any other name may be a password that shares etcd's environment file. */
+    /**
+     * Matches the settings that are known not to be secret. Any other variable in etcd's environment file may contain a
+     * password.
+     */
     private static final Pattern PRINTABLE = Pattern.compile("(?:experimental-)?(?:"
             + "name|(?:data|wal)-dir|config-file|(?:listen|advertise|initial-advertise)-(?:peer|client|client-http|metrics)-urls"
             + "|initial-cluster(?:-state)?|force-new-cluster|heartbeat-interval|election-timeout|pre-vote"
@@ -51,7 +56,9 @@ public final class EtcdSettings {
     private final Map<String, SourcedValue<String>> values;
     private final Path workingDirectory;
 
-    /** The program that starts etcd and may pass settings that the agent cannot see; null if etcd is started directly. */
+    /**
+     * The wrapper that starts etcd, or null if there is none. A wrapper may pass settings that the agent cannot read.
+     */
     private final @Nullable String wrapper;
 
     private EtcdSettings(Map<String, SourcedValue<String>> values, Path workingDirectory, @Nullable String wrapper) {
@@ -91,8 +98,8 @@ public final class EtcdSettings {
     }
 
     /**
-     * Replaces all values with those of a config file, because etcd then ignores flags and variables
-     * (etcdmain/config.go).
+     * Replaces all values with those of a config file, because etcd ignores flags and variables when it has a config
+     * file (etcdmain/config.go).
      */
     EtcdSettings replaceWith(Map<String, String> content, String origin) {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>();
@@ -161,7 +168,7 @@ public final class EtcdSettings {
         return PRINTABLE.matcher(name).matches();
     }
 
-    /** Replaces each value in the text that may be a secret with asterisks. */
+    /** Masks all potentially secret setting values in the text. */
     public String redact(String text) {
         String result = text;
         for (String name : names()) {

@@ -112,7 +112,8 @@ public record LocalMember(
 
     /**
      * Returns the CA file that verifies etcd's certificate. The first choice is etcd's client CA, because one CA
-     * usually signs both sides. The fallbacks are etcdctl's CA, the {@code --auto-tls} certificate and the peer CA.
+     * usually signs both server and client certificates. The fallbacks are etcdctl's CA, the {@code --auto-tls}
+     * certificate and the peer CA.
      */
     private static Optional<SourcedValue<Path>> findCaFile(EtcdSettings settings, EtcdCommand command) {
         return settings.path("trusted-ca-file")
@@ -125,7 +126,7 @@ public record LocalMember(
     }
 
     /**
-     * Returns the client certificate if etcd requires one, which it does whenever it has a client CA
+     * Returns the client certificate if one is required. etcd requires one whenever a client CA is configured
      * (client/pkg/transport/listener.go). The candidates are etcd's own client certificate, its server certificate if
      * that allows client authentication, and etcdctl's certificate.
      */
@@ -258,7 +259,7 @@ public record LocalMember(
                 .map(file -> new TlsFiles(file.value(), certificateFile, keyFile));
     }
 
-    /** Returns whether etcd compacts its history by itself. A retention of zero, the default, disables that. */
+    /** Returns whether auto-compaction is enabled. A retention of zero, the default, disables it. */
     public boolean hasAutoCompaction() {
         return settings.get("auto-compaction-retention")
                 .filter(retention -> retention.value().chars().anyMatch(digit -> digit >= '1' && digit <= '9'))

@@ -40,7 +40,7 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
 
     /**
      * Returns whether a listed URL may refer to the same address as a configured one. etcd resolves host names when it
-     * compares peer URLs at bootstrap, so one side may have a host name where the other has its IP address.
+     * compares peer URLs at bootstrap, so one URL may contain a host name and the other the corresponding IP address.
      */
     public boolean isPossibleAlias() {
         return member.peerUrls().stream()

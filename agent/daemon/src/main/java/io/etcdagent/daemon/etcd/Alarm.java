@@ -21,7 +21,8 @@ public record Alarm(MemberId member, String kind) {
 
     /**
      * Caps the number of alarms that the agent processes, because any etcd client can raise any number of them. Each
-     * type has its own limit, so that a flood cannot hide another type. All unrecognized types share one limit.
+     * type has its own limit, so that many alarms of one type cannot hide those of another. All unrecognized types
+     * share one limit.
      *
      * @return the alarms in a stable order, because etcd's order varies between calls and would look like a change
      */
@@ -33,7 +34,7 @@ public record Alarm(MemberId member, String kind) {
                 .toList();
     }
 
-    /** Returns whether {@link #limit} may have dropped alarms when it returned this list. */
+    /** Returns whether a list returned by {@link #limit} may have been truncated. */
     public static boolean mayBeIncomplete(List<Alarm> alarms) {
         return groupByType(alarms).stream().anyMatch(group -> group.size() >= MAX_PER_TYPE);
     }

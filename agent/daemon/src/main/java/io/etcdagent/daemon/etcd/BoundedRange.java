@@ -15,8 +15,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * One read of a key or a prefix whose contents are untrusted. The limits apply on the wire: gRPC rejects a response as
- * soon as it has read its length.
+ * A size-limited read of a key or prefix whose contents are untrusted. gRPC rejects an oversized response based on its
+ * length prefix, before buffering it.
  */
 final class BoundedRange {
 
@@ -70,7 +70,10 @@ final class BoundedRange {
         return entries;
     }
 
-    /** Reads the values separately, at the revision of the keys, so that an oversized value does not hide the others. */
+    /**
+     * Reads each value separately at the revision of the key listing, so that one oversized value does not fail the
+     * entire read.
+     */
     private List<KeyValue> readKeyByKey(RangeResponse keys) throws EtcdException {
         List<KeyValue> entries = new ArrayList<>();
         long totalBytes = 0;

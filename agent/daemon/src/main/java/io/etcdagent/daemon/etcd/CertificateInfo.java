@@ -73,7 +73,7 @@ public record CertificateInfo(
 
     /**
      * Returns whether any certificate in the file is signed by a CA in the CA file. Returns true if either file is
-     * unreadable, because that error is reported where the file is used.
+     * unreadable, because the code that loads the file reports that error.
      */
     public static boolean isSignedBy(Path certificateFile, Path caFile) {
         try {

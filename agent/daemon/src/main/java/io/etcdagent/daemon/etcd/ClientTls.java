@@ -33,7 +33,7 @@ public final class ClientTls {
         this.nanoClock = nanoClock;
     }
 
-    /** Initialized lazily, because validating the key is slow and must not delay agent startup. */
+    /** Creates the reloader on first use, because validating the key is slow and must not delay agent startup. */
     private synchronized FileReloader<SslContext> reloader() {
         if (reloader == null) {
             reloader = new FileReloader<>(
@@ -88,7 +88,8 @@ public final class ClientTls {
      *     certificate
      */
     public static SslContext createContext(TlsFiles files) throws TlsFilesException {
-        // The list prefers AES-GCM. On a processor without AES instructions, Go's TLS server selects ChaCha20 anyway.
+        // The cipher list prefers AES-GCM. On a processor without AES instructions, Go's TLS server selects ChaCha20
+        // anyway.
         SslContextBuilder builder = GrpcSslContexts.configure(SslContextBuilder.forClient(), SslProvider.JDK)
                 .ciphers(Http2SecurityUtil.CIPHERS, SupportedCipherSuiteFilter.INSTANCE)
                 .trustManager(AgentPem.of(files.ca()).trustManager());

@@ -87,7 +87,7 @@ final class EtcdChannel {
     private void dropOnDisconnect(ManagedChannel channel, ConnectivityState previousState) {
         channel.notifyWhenStateChanged(previousState, () -> {
             ConnectivityState state = channel.getState(false);
-            // The callback may run late: a channel that is IDLE again has connected and disconnected.
+            // The callback may run late. If the channel is IDLE again, it has already connected and disconnected.
             if (previousState == ConnectivityState.READY || state == ConnectivityState.IDLE) {
                 drop(channel);
             } else {
@@ -96,7 +96,7 @@ final class EtcdChannel {
         });
     }
 
-    /** Closes the channel, unless it has been replaced: a replaced channel may still carry watches. */
+    /** Closes the channel if it is still current. A replaced channel stays open because it may have active watches. */
     private synchronized void drop(ManagedChannel channel) {
         if (!closed && channel.equals(current)) {
             current = null;

@@ -37,7 +37,7 @@ public interface EtcdConnection {
      */
     Optional<ClusterId> cachedClusterId();
 
-    /** Performs a linearizable read, like {@code etcdctl endpoint health}. A permission error counts as success. */
+    /** Performs a linearizable read, like {@code etcdctl endpoint health}. A permission error is treated as success. */
     void linearizableRead(Duration timeout) throws EtcdException;
 
     /** Returns the active alarms, subject to {@link Alarm#limit}. */
@@ -82,8 +82,8 @@ public interface EtcdConnection {
     void moveLeader(MemberId transferee, Duration timeout) throws EtcdException;
 
     /**
-     * Defragments the member's database file. The member serves no requests until it has finished, and continues even
-     * if the call times out.
+     * Defragments the member's database file. The member serves no requests during defragmentation, which continues
+     * even if the call times out.
      */
     void defragment(Duration timeout) throws EtcdException;
 

@@ -18,9 +18,9 @@ public interface EtcdConnections extends AutoCloseable {
     }
 
     /**
-     * Verifies that the endpoint accepts a new connection. An established connection cannot show this, because it keeps
-     * working after certificate expiry, new firewall rules or file descriptor exhaustion on the member. The default
-     * implementation does nothing.
+     * Verifies that the endpoint accepts a new connection. Testing an established connection is not enough, because it
+     * keeps working after a certificate expires, the firewall rules change or the member runs out of file descriptors.
+     * The default implementation does nothing.
      */
     default void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {}
 

@@ -57,7 +57,7 @@ public final class EtcdException extends Exception {
         return new EtcdException(Kind.PERMISSION_DENIED, message + ". " + remedy, cause, 0, remedy);
     }
 
-    /** Returns how to grant the missing permission, without a final period. */
+    /** Returns instructions for granting the missing permission, without a trailing period. */
     public Optional<String> remedy() {
         return Optional.ofNullable(remedy);
     }

@@ -8,12 +8,12 @@ import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
 /**
- * Sends a call to one member after another until one succeeds. The order is recomputed for each call, preferring
- * members that are not about to be stopped.
+ * Tries a call on each member in order until it succeeds. The order is recomputed for each call, preferring members
+ * that are not about to be stopped.
  *
  * <p>A call with an unknown outcome is retried on the next member. This is safe because every transaction is
  * conditional and therefore idempotent. As a consequence, a condition may fail because an earlier attempt succeeded;
- * callers must read the key to find out.
+ * callers must read the key to detect this case.
  */
 public class EtcdFailover {
 
@@ -27,7 +27,7 @@ public class EtcdFailover {
         void verify(EtcdConnection member, Duration timeout) throws EtcdException;
     }
 
-    /** The messages of etcd errors that every member would return, so that failing over is pointless. */
+    /** Error messages that every member would return. These errors do not trigger a failover. */
     private static final List<String> CLUSTER_WIDE_ERRORS = List.of(
             "member ID already exist",
             "Peer URLs already exists",

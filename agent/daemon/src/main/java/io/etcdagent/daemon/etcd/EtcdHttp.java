@@ -27,8 +27,8 @@ import org.slf4j.LoggerFactory;
 /**
  * A minimal blocking HTTP client for occasional requests to etcd's HTTP endpoints.
  *
- * <p>It uses HTTP/1.0, so Go's server sends an unchunked body and closes the connection. It does not use ALPN: etcd
- * offers only HTTP/2 there, and falls back to HTTP/1 for clients without ALPN.
+ * <p>It uses HTTP/1.0, so Go's server sends an unchunked body and closes the connection. It does not use ALPN, because
+ * etcd advertises only HTTP/2 and falls back to HTTP/1 for clients without ALPN.
  */
 public class EtcdHttp {
 
@@ -49,7 +49,7 @@ public class EtcdHttp {
 
     /**
      * Thrown when the server closes the connection before the request is sent. With TLS 1.3, a server that rejects the
-     * client certificate may do so before the client can read the alert.
+     * client certificate may close the connection before the client can read the alert.
      */
     public static final class ConnectionAbortedException extends IOException {
 
@@ -108,7 +108,7 @@ public class EtcdHttp {
         }
     }
 
-    /** With TLS, the first write performs the handshake. */
+    /** Sends the request. With TLS, the first write performs the handshake. */
     private static void send(Socket socket, String request) throws IOException {
         try {
             socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
@@ -119,8 +119,8 @@ public class EtcdHttp {
     }
 
     /**
-     * Closes the socket after the timeout. SO_TIMEOUT is not enough: it restarts with every byte, so a trickling server
-     * could block the caller indefinitely.
+     * Closes the socket after the timeout. SO_TIMEOUT is not enough because it applies to each read, so a server that
+     * sends data slowly could block the caller indefinitely.
      */
     static void closeAfter(Duration timeout, Socket socket) {
         CompletableFuture.delayedExecutor(timeout.toNanos(), TimeUnit.NANOSECONDS, Runnable::run)

@@ -47,7 +47,7 @@ public record EtcdVersion(int major, int minor, int patch) implements Comparable
         return compareTo(other) < 0;
     }
 
-    /** Returns whether this version has learners. An older one adds a voter instead. */
+    /** Returns whether this version supports learners. Older versions add a voter instead. */
     public boolean supportsLearners() {
         return compareTo(new EtcdVersion(3, 4, 0)) >= 0;
     }

@@ -168,13 +168,13 @@ final class EtcdWatch {
                 .mapWatchCanceled(action, permission, response.getCompactRevision(), response.getCancelReason()));
     }
 
-    /** Makes the next watch log in first if this one failed because of a missing or invalid token. */
+    /** Forces a login before the next watch if the error was caused by a missing or invalid token. */
     private EtcdException recordAuthError(EtcdException error) {
         invoker.recordAuthError(token, error.getMessage());
         return error;
     }
 
-    /** No callback starts after {@link #close}, but one already running on another thread may finish. */
+    /** A callback-based watch. No callback starts after {@link #close}, but a running callback may still complete. */
     private final class AsyncWatch implements Watch, StreamObserver<WatchBatch> {
 
         private final WatchListener listener;

@@ -111,9 +111,9 @@ public final class GrpcConnections implements EtcdConnections {
     }
 
     /**
-     * If the agent uses TLS, a member must not obtain the password by advertising a plaintext URL. That includes loopback
-     * URLs, on which any local user can listen. The local endpoint is exempt because root configured it. Without TLS, the
-     * password can only be sent in plaintext, like that of every other client.
+     * Returns whether the password may be sent to the endpoint. If the agent uses TLS, the password is not sent to
+     * plaintext URLs that members advertise, including loopback URLs, on which any local user can listen. The local
+     * endpoint is exempt because root configured it. If the agent does not use TLS, plaintext is the only option.
      */
     private boolean canSendPassword(URI endpoint) {
         return tls.isEmpty() || "https".equals(endpoint.getScheme()) || endpoint.equals(localEndpoint.get());

@@ -26,9 +26,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Translates gRPC errors into {@link EtcdException}s with messages of the form "cause (endpoint)".
  *
- * <p>{@link Kind#REFUSED} and {@link Kind#NO_LEADER} guarantee that the call was not applied, so they are reserved for
- * errors returned by etcd itself, which start with {@code etcdserver:}. Any other error
- * leaves the outcome unknown.
+ * <p>{@link Kind#REFUSED} and {@link Kind#NO_LEADER} guarantee that the call was not applied, so they are used only for
+ * errors returned by etcd itself, which start with {@code etcdserver:}, for unimplemented methods, and for reads whose
+ * response is too large. After a transport error, the outcome is unknown.
  */
 record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 

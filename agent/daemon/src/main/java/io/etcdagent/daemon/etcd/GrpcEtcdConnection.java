@@ -74,7 +74,9 @@ final class GrpcEtcdConnection implements EtcdConnection {
     /** Limits lease responses to fit the agent's small heap. */
     private static final int MAX_LEASE_RESPONSE_BYTES = 2 << 20;
 
-    /** Limits the member list, whose URLs a client can choose. It is read from all members in parallel. */
+    /**
+     * Limits the size of the member list, which contains client-supplied URLs and is read from all members in parallel.
+     */
     private static final int MAX_MEMBER_LIST_BYTES = 128 << 10;
 
     /** The key that {@code etcdctl endpoint health} reads. It does not have to exist. */

@@ -7,7 +7,7 @@ import io.etcd.jetcd.api.KeyValue;
  * A binary key-value pair from a range or watch response.
  *
  * @param value a view of the response buffer, to avoid copying large values; empty in a keys-only response
- * @param createRevision 0 for a deleted key, as are {@code version} and {@code lease}
+ * @param createRevision 0 for a deleted key, in which case {@code version} and {@code lease} are also 0
  * @param version the number of writes since the key was created
  * @param lease the ID of the attached lease, or 0. Always 0 in a keys-only response of etcd 3.7 (etcd-io/etcd#22209)
  */

@@ -60,7 +60,7 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
         return !name.isEmpty();
     }
 
-    /** Returns the name under which an operator finds the member's host: its name, or else the host of its peer URL. */
+    /** Returns a name that identifies the member's host: the member name or, if unstarted, the host of its peer URL. */
     public String hostName() {
         return isStarted() || peerUrls.isEmpty() ? name : UrlHost.of(peerUrls.get(0));
     }

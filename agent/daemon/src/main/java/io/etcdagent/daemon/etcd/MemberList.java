@@ -30,7 +30,7 @@ public record MemberList(ClusterId clusterId, List<Member> members) {
                 .toList();
     }
 
-    /** Returns the list that remains after the member is removed. */
+    /** Returns a copy of this list without the given member. */
     public MemberList without(MemberId id) {
         return new MemberList(
                 clusterId,

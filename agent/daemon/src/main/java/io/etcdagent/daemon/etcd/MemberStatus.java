@@ -75,8 +75,8 @@ public record MemberStatus(
     }
 
     /**
-     * Returns whether this member follows the given leader, but has committed an entry that the leader's status does not
-     * include. Different terms at the same applied index identify different entries.
+     * Returns whether this member follows the given leader, but has committed an entry that the leader's status does
+     * not include. Different terms at the same applied index indicate that the logs have diverged.
      */
     public boolean hasEntriesMissingFrom(MemberStatus leaderStatus) {
         return clusterId.equals(leaderStatus.clusterId)
@@ -92,16 +92,16 @@ public record MemberStatus(
 
     /**
      * Returns the timeout for calls that scan the entire database file, such as defragmentation and hashing. The member
-     * keeps working on such a call after it has timed out. The timeout assumes 4 MiB/s, the slowest disk on which etcd
-     * is usable, and is 36 minutes at the recommended maximum size of 8 GiB.
+     * keeps working on such a call after it has timed out. The timeout assumes 4 MiB/s, the lowest disk throughput at
+     * which etcd is usable, and is 36 minutes at the recommended maximum size of 8 GiB.
      */
     public Duration fullScanTimeout() {
         return Duration.ofMinutes(2).plusSeconds(dbSize / (4L << 20));
     }
 
     /**
-     * Returns the free disk space needed for defragmentation: a copy of the pages in use, 10% for bbolt's stepwise file
-     * growth, and one WAL segment. etcd 3.3 does not report the size in use.
+     * Returns the free disk space needed for defragmentation: a copy of the pages in use, 10% for bbolt's incremental
+     * file growth, and one WAL segment. etcd 3.3 does not report the size in use.
      */
     public long defragmentSpaceBytes() {
         long inUse = dbSizeInUse > 0 ? dbSizeInUse : dbSize;

@@ -7,7 +7,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.LongSupplier;
 
-/** Opens the sockets to and from etcd that are not gRPC connections. The simulation overrides all methods. */
+/** Creates the non-gRPC sockets used to communicate with etcd. Simulation tests override all methods. */
 public class Network {
 
     /** A bound peer port that records which members connect to it. Not thread-safe. */
@@ -16,7 +16,7 @@ public class Network {
         /** Handles at most one connection per address, and returns the members that have sent a request so far. */
         Set<MemberId> poll();
 
-        /** Returns why the latest failed connection failed, such as a rejected certificate. */
+        /** Returns the most recent connection error, such as a rejected certificate. */
         Optional<String> lastError();
 
         @Override

@@ -30,12 +30,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Listens on the peer port in place of etcd, to find out which members can reach it and accept its certificate. No
- * request is answered.
+ * Listens on the peer port in place of etcd, to determine which members can reach the port and accept the peer
+ * certificate. The listener never sends a response.
  *
- * <p>As soon as a learner is added, every member dials it ten times per second and names itself in a request header
- * (streamReader.dial in server/etcdserver/api/rafthttp/stream.go). A learner that catches up does not prove as much,
- * because it receives entries over connections that it opens itself.
+ * <p>As soon as a learner is added, every member dials it ten times per second and sends its member ID in a request
+ * header (streamReader.dial in server/etcdserver/api/rafthttp/stream.go). A learner can catch up even if its peer port
+ * is unreachable, because it receives entries over outbound connections.
  *
  * <p>Not thread-safe.
  */
@@ -125,7 +125,7 @@ public final class PeerListener implements Network.PeerPort {
         try {
             InputStream request =
                     url.getScheme().equals("https") ? wrapWithTls(socket).getInputStream() : socket.getInputStream();
-            // The request has no body, and Go writes its headers at once.
+            // The request has no body, and Go sends all headers in a single write.
             byte[] buffer = new byte[MAX_REQUEST_BYTES];
             int length = Math.max(0, request.read(buffer));
             Matcher sender = SENDER_HEADER.matcher(new String(buffer, 0, length, StandardCharsets.ISO_8859_1));

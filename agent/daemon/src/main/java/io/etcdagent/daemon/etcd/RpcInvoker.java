@@ -32,12 +32,12 @@ import org.jspecify.annotations.Nullable;
 /**
  * Invokes RPCs on one member, adding deadlines, authentication and error translation.
  *
- * <p>Login is lazy: it happens only after the member rejects a call for a missing or invalid token. Logging in requires
- * a quorum, and calls that need no user must work without one. etcd discards simple tokens on shutdown and five minutes
+ * <p>The invoker logs in only after the member rejects a call for a missing or invalid token. Logging in requires a
+ * quorum, and calls that need no user must work without one. etcd discards simple tokens on shutdown and five minutes
  * after their last use.
  *
- * <p>etcd does not reject a call without a token if the client has a certificate, but uses the certificate's common name
- * as the user. If a login is configured as well, calls therefore carry a placeholder token until the first login.
+ * <p>etcd does not reject a call without a token if the client has a certificate, but uses the certificate's common
+ * name as the user. If a login is configured as well, calls therefore carry a placeholder token until the first login.
  */
 final class RpcInvoker {
 
@@ -48,11 +48,11 @@ final class RpcInvoker {
 
     private static final String PLACEHOLDER_TOKEN = "login-required";
 
-    /** These calls only read metadata. They get no placeholder, because they must work without a quorum. */
+    /** Metadata reads that are sent without the placeholder token, because they must work without a quorum. */
     private static final Set<MethodDescriptor<?, ?>> PROBES =
             Set.of(MaintenanceGrpc.getStatusMethod(), ClusterGrpc.getMemberListMethod());
 
-    /** etcd 3.4 rejects the placeholder even while authentication is disabled. It is then omitted for this long. */
+    /** How long to omit the placeholder token after etcd 3.4 has rejected it while authentication is disabled. */
     private static final Duration PLACEHOLDER_BACKOFF = Duration.ofMinutes(1);
 
     private final URI endpoint;
@@ -209,7 +209,7 @@ final class RpcInvoker {
     }
 
     /**
-     * Marks the token as rejected if the error calls for a new login.
+     * Marks the token as rejected if the error requires a new login.
      *
      * @param usedToken the token sent with the failed call
      * @param errorText etcd's error message
@@ -277,8 +277,8 @@ final class RpcInvoker {
     }
 
     /**
-     * Obtains a token. A learner does not serve logins, although its status may require one, but it accepts the tokens that
-     * the other members issue (isRPCSupportedForLearner in api/v3rpc/util.go).
+     * Obtains a token. A status request to a learner may require a token, but learners reject the Authenticate RPC
+     * (isRPCSupportedForLearner in api/v3rpc/util.go). In that case, the token is obtained from another member.
      */
     private String authenticate(AuthenticateRequest request, Deadline deadline) throws EtcdException {
         StatusRuntimeException refusal;
@@ -297,7 +297,7 @@ final class RpcInvoker {
             try {
                 return authenticate(voterChannel, request, deadline);
             } catch (StatusRuntimeException | EtcdException e) {
-                // An unreachable member must not use up the deadline of the next attempt as well.
+                // Remove the member, so that the next login does not also time out if it is unreachable.
                 loginChannels.remove(voterChannel);
                 refusal.addSuppressed(e);
             }

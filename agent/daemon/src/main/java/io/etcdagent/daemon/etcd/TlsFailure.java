@@ -12,7 +12,10 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 
-/** The cause of a failed TLS handshake with a member. Any of these proves that a process is listening. */
+/**
+ * The cause of a failed TLS handshake with a member. Each of these failures implies that a process is listening on the
+ * port.
+ */
 public enum TlsFailure {
     /** The server certificate has expired or is not yet valid. */
     SERVER_EXPIRED,

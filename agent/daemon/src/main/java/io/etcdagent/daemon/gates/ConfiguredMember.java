@@ -14,8 +14,8 @@ import java.util.UUID;
 import java.util.stream.Collectors;
 
 /**
- * The member that the local unit runs, according to etcd's settings. The member may have been removed from the
- * cluster, and a misconfigured agent may be connected to a different one.
+ * The member that the local unit runs, according to etcd's settings. The member may have been removed from the cluster,
+ * and a misconfigured agent may be connected to a different member.
  *
  * @param name etcd's {@code --name}
  * @param peerUrls etcd's {@code --initial-advertise-peer-urls}. Peer URLs are unique in a cluster, so they identify the
@@ -108,8 +108,8 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
 
     /**
      * Returns this node's entry in the member list if the local endpoint is known to be served by a different member. A
-     * responding member with the local peer URL is never a mismatch, whatever its name. Neither is a member that was
-     * renamed but not yet restarted, because the list still has its old name.
+     * responding member with the local peer URL is never a mismatch, regardless of its name. A member that was renamed
+     * but not yet restarted is not a mismatch either, because the list still has its old name.
      */
     public Optional<Member> findMismatchedEntry(ClusterView cluster) {
         Member respondingMember = cluster.localMember().orElse(null);

@@ -49,8 +49,8 @@ public final class DiskSpaceGate {
     }
 
     /**
-     * Checks any member before it is defragmented to clear the NOSPACE alarm. The next steps point to the member's host,
-     * where an agent can measure the disk directly.
+     * Checks a local or remote member before it is defragmented to clear the NOSPACE alarm. The next steps point to the
+     * member's host, where an agent can measure the disk directly.
      */
     public static GateView checkForAlarmClearing(
             MemberObservation observation, boolean isLocal, OptionalLong freeBytes) {

@@ -11,7 +11,7 @@ import java.util.stream.Stream;
 /**
  * A named precondition of an operation. A gate is a pure function of its context and fails if evidence is missing.
  *
- * @param hard whether the gate cannot be overridden
+ * @param hard true if the gate cannot be overridden
  * @param <C> the type of the context
  */
 public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator) {
@@ -30,7 +30,7 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
         return new Gate<>(id, false, evaluator);
     }
 
-    /** Evaluates every gate in order. Soft gates in {@code overrides} count as passed. */
+    /** Evaluates every gate in order. Soft gates in {@code overrides} are treated as passed. */
     public static <C> List<GateView> check(List<Gate<C>> gates, C context, Set<GateId> overrides) {
         return pruneCauses(gates.stream()
                 .map(gate -> gate.evaluator().apply(context).toView(gate.id(), gate.hard(), overrides))

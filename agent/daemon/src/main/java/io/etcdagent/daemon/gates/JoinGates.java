@@ -103,7 +103,7 @@ public final class JoinGates {
      *
      * @param cluster the cluster to join, with a member list that a quorum has confirmed
      * @param replace the name or ID of the member to replace, if any
-     * @param permissionError why the agent is not authorized to change the membership, if it is not
+     * @param permissionError why the agent is not authorized to change the membership; empty if it is authorized
      * @param peerErrors the reasons why the new member could not communicate with its peers, as sentences
      */
     public record JoinContext(
@@ -167,14 +167,14 @@ public final class JoinGates {
     }
 
     /**
-     * Returns whether a replaced member is removed before the new one is added. etcd adds no member while a voter is
-     * down or a learner exists. A serving voter is removed last, so that the failure tolerance never drops.
+     * Returns whether a replaced member is removed before the new one is added. etcd refuses to add a member while a
+     * voter is down or a learner exists. A serving voter is removed last, so that the failure tolerance never drops.
      */
     public static boolean isRemovedFirst(Member replaced, ClusterView cluster) {
         return replaced.learner() || !cluster.isServing(replaced);
     }
 
-    /** Evaluates all gates. The lock is checked only by an operation that holds it. */
+    /** Evaluates all gates. The lock gate is included only if the operation holds the lock. */
     public static List<GateView> check(JoinContext context, Optional<LockState> lock, Set<GateId> overrides) {
         List<GateView> gates = new ArrayList<>();
         gates.add(GateView.pass(
@@ -235,7 +235,10 @@ public final class JoinGates {
                         Optional.of(host.configuredMember()), Optional.empty(), host.manualCommands()));
     }
 
-    /** The agent uses the settings of a running etcd, so it can join with the new ones only after a stop. */
+    /**
+     * While etcd is running, the agent uses the settings of that process. etcd must therefore be stopped before a join
+     * can use the new settings.
+     */
     private static GateResult previousSettings(HostState host) {
         if (host.localData() instanceof LocalData.Present data && data.hasPeers()) {
             return mustLeave(data.member().hex(), data.cluster());
@@ -253,8 +256,8 @@ public final class JoinGates {
     }
 
     /**
-     * Passes unless this host has a member in the cluster, or runs one in another cluster. IDs alone do not prove
-     * membership: etcd derives them from the settings, so a reinstalled host can bootstrap with the IDs it had before.
+     * Passes unless this host has a member in the cluster, or runs a member of another cluster. IDs alone do not prove
+     * membership. etcd derives them from the settings, so a reinstalled host can bootstrap with the IDs it had before.
      */
     private static GateResult notAMember(JoinContext context) {
         if (!(context.host().localData() instanceof LocalData.Present data)) {
@@ -354,7 +357,10 @@ public final class JoinGates {
                 : pass("No voter will be removed before the new member is added.");
     }
 
-    /** Before 3.5.30 and 3.6.11, etcd adds no member while a voter is down. */
+    /**
+     * Passes if the other voters are healthy. Before 3.5.30 and 3.6.11, etcd refuses to add a member while a voter is
+     * down.
+     */
     private static GateResult othersHealthy(JoinContext context) {
         OtherMembers others = context.remainingMembers();
         List<Member> unhealthy = others.unhealthyVoters();
@@ -362,7 +368,7 @@ public final class JoinGates {
             return pass("Healthy: " + labels(others.voters()) + ".");
         }
         Member first = unhealthy.get(0);
-        NextStep ifLost = context.replace().isEmpty() && unhealthy.size() == 1
+        NextStep hostLostStep = context.replace().isEmpty() && unhealthy.size() == 1
                 ? context.replaceStep("To replace it with this host", first)
                 : new NextStep(
                                 "If it is permanently lost",
@@ -371,7 +377,7 @@ public final class JoinGates {
         return fail(
                         others.describeUnhealthyVoters(),
                         others.diagnoseUnhealthyVoters(),
-                        ifLost.onlyIf(Condition.HOST_LOST))
+                        hostLostStep.onlyIf(Condition.HOST_LOST))
                 .withCause(GateId.MEMBER_IDENTIFIED);
     }
 
@@ -381,7 +387,7 @@ public final class JoinGates {
                 .toList());
     }
 
-    /** The commands of the shared gate would refer to this agent's current cluster. */
+    /** Replaces the advice of the shared gate, whose commands would run against this agent's current cluster. */
     private static GateResult noOtherDisruption(JoinContext context) {
         return StopGates.noOtherDisruption(context.record()).withAdvice(onMemberHost("etcd-agentctl lock"));
     }
@@ -426,7 +432,8 @@ public final class JoinGates {
                                 + ".",
                         "Set a unique name and initial-advertise-peer-urls on this host.",
                         showSettings);
-                // The failure of an unhealthy member suggests --replace, which also resolves this conflict.
+                // For an unhealthy member, the others-healthy gate suggests --replace, which also resolves this
+                // conflict.
                 return context.cluster().isHealthy(member)
                         ? result.withCause(GateId.NOT_A_MEMBER)
                         : result.withCause(GateId.OTHERS_HEALTHY);

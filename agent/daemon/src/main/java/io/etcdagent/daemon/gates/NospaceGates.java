@@ -90,8 +90,9 @@ public final class NospaceGates {
     }
 
     /**
-     * A member does not respond while it is being defragmented, so all others must be serving. A rollback does not fail
-     * this gate: no member is stopped, and accepting the rollback is a write, which the alarm blocks.
+     * Passes if all members are serving, because a member does not respond while it is being defragmented. A rollback
+     * does not fail this gate, because no member is stopped and the alarm blocks the write that would accept the
+     * rollback.
      */
     private static GateResult allMembersHealthy(ClusterView cluster) {
         List<String> problems = new ArrayList<>();
@@ -112,7 +113,10 @@ public final class NospaceGates {
         return problems.isEmpty() ? pass("All members are serving.") : fail(joinSentences(problems), steps);
     }
 
-    /** An operation waiting for the lock would proceed as soon as the alarm is cleared. */
+    /**
+     * Passes if the lock is not in use. An operation waiting for the lock would proceed as soon as the alarm is
+     * cleared.
+     */
     private static GateResult lockFree(Optional<List<String>> queue) {
         if (queue.isEmpty()) {
             return fail("Cannot read the queue of the restart lock.", SHOW_LOCK);

@@ -67,7 +67,7 @@ record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView c
 
     /**
      * Returns whether the healthy voters form a quorum without the local member. As in etcd, the quorum size depends on
-     * all listed voters, including unstarted and dead ones. It is at least one.
+     * all listed voters, including unstarted and dead ones. The quorum size is at least 1.
      */
     boolean hasQuorum() {
         return healthyVoters().size() >= memberList.quorum();

@@ -26,10 +26,15 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 
-/** The gates for changing the local member's peer URLs: those of a restart, and checks of the new URLs. */
+/**
+ * The gates for changing the local member's peer URLs. They consist of the restart gates and checks of the new URLs.
+ */
 public final class PeerUrlGates {
 
-    /** If several hosts have changed their addresses, these gates would make each update wait for the others. */
+    /**
+     * The gates that are skipped if the local member is not serving. If several hosts have changed their addresses,
+     * these gates would make the updates block each other.
+     */
     private static final Set<GateId> SKIPPED_IF_UNAVAILABLE =
             Set.of(GateId.ALL_MEMBERS_STARTED, GateId.OTHERS_HEALTHY, GateId.CAUGHT_UP);
 
@@ -79,7 +84,8 @@ public final class PeerUrlGates {
     }
 
     /**
-     * The update needs a quorum, which may depend on the local member. etcd starts although its peer URL is outdated.
+     * Suggests starting the local member, because the update needs a quorum that may depend on it. etcd can start with
+     * an outdated peer URL.
      */
     private static GateResult withStartAdvice(GateResult result, StopContext context) {
         HealthObservation observation = context.observation();
@@ -128,7 +134,7 @@ public final class PeerUrlGates {
                 + ".");
     }
 
-    /** Soft, because NAT or a proxy may forward the advertised address. */
+    /** This gate is soft because NAT or a proxy may forward the advertised address. */
     private static GateResult peerListener(PeerSettings settings) {
         String urls = join(settings.advertisedUrls());
         return settings.listening()

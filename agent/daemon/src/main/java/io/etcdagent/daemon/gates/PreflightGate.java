@@ -29,8 +29,8 @@ public final class PreflightGate {
     }
 
     /**
-     * Checks a recovery or a rebuild, which can be neither finished nor undone if the new member does not start. Both
-     * replace the old data and have their own gates for the peer URL.
+     * Checks a recovery, a join or a rebuild, which cannot be completed if the new member does not start. These
+     * operations replace the old data and have their own gates for the peer URL.
      */
     public static GateView checkReplacement(PreflightReport report, OperationKind kind) {
         Set<Kind> ignoredKinds =
@@ -47,14 +47,14 @@ public final class PreflightGate {
         if (blockers.isEmpty()) {
             return GateView.pass(GateId.PREFLIGHT, evidence);
         }
-        Map<Boolean, List<NextStep>> byManual = blockers.stream()
+        Map<Boolean, List<NextStep>> partitions = blockers.stream()
                 .flatMap(finding -> finding.nextSteps().stream())
                 .collect(Collectors.partitioningBy(step -> step.command() == null));
-        List<NextStep> manualSteps = byManual.getOrDefault(true, List.of());
+        List<NextStep> manualSteps = partitions.getOrDefault(true, List.of());
         GateView gate = GateView.fail(
                 GateId.PREFLIGHT,
                 evidence,
-                byManual.getOrDefault(false, List.of()).toArray(NextStep[]::new));
+                partitions.getOrDefault(false, List.of()).toArray(NextStep[]::new));
         return manualSteps.isEmpty() ? gate : gate.withRemedy(NextStep.join(manualSteps));
     }
 }

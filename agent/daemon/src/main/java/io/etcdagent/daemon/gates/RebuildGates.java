@@ -157,7 +157,7 @@ public final class RebuildGates {
     }
 
     /**
-     * The lag of the source behind the cluster, in raft entries.
+     * The lag of the source behind the cluster, in Raft entries.
      *
      * @param sourceIndex the last entry in the source; empty if the source belongs to another cluster
      * @param clusterIndex the highest commit index found in the high-water marks, the members and the WAL
@@ -239,8 +239,8 @@ public final class RebuildGates {
 
     /**
      * Passes if the state of every other voter is known and the unresponsive voters cannot have formed a quorum without
-     * this node. Otherwise only an operator can tell whether they are serving clients or have newer data. The local
-     * member's uptime proves nothing, because it may have been partitioned.
+     * this node. Otherwise only an operator can determine whether they are serving clients or have newer data. The
+     * local member's uptime is irrelevant, because the member may have been partitioned.
      */
     private static GateResult membersLost(RebuildContext context) {
         List<Peer> unreachableVoters = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);

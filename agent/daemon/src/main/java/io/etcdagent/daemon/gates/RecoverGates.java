@@ -71,7 +71,7 @@ public final class RecoverGates {
      *
      * @param observation a fresh observation of the unit and the members
      * @param configuredMember the local member according to etcd's settings; empty if they are unavailable
-     * */
+     */
     public record RecoverContext(
             HealthObservation observation,
             LockState lock,
@@ -109,20 +109,18 @@ public final class RecoverGates {
         }
     }
 
-    /**
-     * Whether the agent can run a temporary etcd with the unit's peer settings, which creates the new member's data.
-     */
+    /** Whether the agent can run a temporary etcd with the unit's peer settings to create the new member's data. */
     public sealed interface JoinSupport {
 
         record Supported(Path program) implements JoinSupport {}
 
-        /** etcd cannot be run outside its unit, as with a container. */
+        /** etcd cannot be run outside its unit, for example because it runs in a container. */
         record Unsupported(String reason) implements JoinSupport {}
 
         /** The unit's settings cannot be read completely. */
         record Unknown(String reason) implements JoinSupport {}
 
-        /** The member's name, peer URLs or directories differ from those that the agent read at its start. */
+        /** The member's name, peer URLs or directories differ from those that the agent read at startup. */
         record SettingsChanged() implements JoinSupport {}
     }
 
@@ -302,7 +300,9 @@ public final class RecoverGates {
         return fail(others.describeQuorum() + " " + others.describeUnhealthyVoters(), others.repairUnhealthyVoters());
     }
 
-    /** etcd allows one learner at a time, and the new local member joins as a learner. */
+    /**
+     * Passes if no other member is joining. The new member joins as a learner, and etcd allows one learner at a time.
+     */
     private static GateResult noLearnerJoining(OtherMembers others) {
         List<Member> joiningMembers = others.all().stream()
                 .filter(member -> member.learner() || !member.isStarted())
@@ -320,7 +320,10 @@ public final class RecoverGates {
                 : StopGates.agreedLeader(others, GateId.QUORUM_AFTER_STOP);
     }
 
-    /** The agent reads the settings of a running etcd, so it can load changed ones only after a stop. */
+    /**
+     * While etcd is running, the agent reads the settings of that process. etcd must therefore be stopped before the
+     * agent can load changed settings.
+     */
     private static GateResult etcdBinary(RecoverContext context) {
         if (context.joinSupport() instanceof JoinSupport.SettingsChanged && context.isRunningOutsideQuorum()) {
             return fail(
@@ -359,7 +362,10 @@ public final class RecoverGates {
         return manualSteps(context.configuredMember(), entry, context.manualCommands());
     }
 
-    /** The settings are changed before the data is moved, so that etcd cannot bootstrap a new cluster in between. */
+    /**
+     * Returns the steps of a manual replacement. The settings are changed before the data is moved, so that etcd cannot
+     * bootstrap a new cluster in between.
+     */
     static NextStep[] manualSteps(
             Optional<ConfiguredMember> configuredMember, Optional<Member> entry, ManualCommands commands) {
         String name = configuredMember.map(ConfiguredMember::name).orElse("NAME");

@@ -32,7 +32,7 @@ import java.util.stream.Stream;
 /** The gates for permanently removing a member: the local one (leave), or a dead one on another host (remove). */
 public final class RemovalGates {
 
-    /** The gates of remove, in display order. */
+    /** The gates of the {@code remove} command, in display order. */
     public static final List<Gate<RemovalContext>> REMOVE = List.of(
             hard(GateId.CLUSTER_REACHABLE, RemovalGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, RemovalGates::remoteMemberIdentified),
@@ -43,7 +43,7 @@ public final class RemovalGates {
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_AVAILABLE, context -> StopGates.lockAvailable(context.lock())));
 
-    /** The gates of leave that protect the cluster, in display order. */
+    /** The gates of the {@code leave} command that protect the cluster, in display order. */
     public static final List<Gate<RemovalContext>> LEAVE = List.of(
             hard(GateId.CLUSTER_REACHABLE, RemovalGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, RemovalGates::memberIdentified),
@@ -63,7 +63,7 @@ public final class RemovalGates {
      * The input of the removal gates.
      *
      * @param nameOrId the member to remove
-     * @param record the disruption record, which counts as owned if it belongs to that member
+     * @param record the disruption record, which is treated as owned if it belongs to that member
      * @param unit the name of etcd's unit, used in remedies
      */
     public record RemovalContext(
@@ -170,7 +170,10 @@ public final class RemovalGates {
         };
     }
 
-    /** Clearing NOSPACE requires all members to be healthy, so the dead member can only be removed without the lock. */
+    /**
+     * Passes unless a NOSPACE alarm blocks the restart lock. Clearing the alarm requires all members to be healthy, so
+     * a dead member must first be removed without the lock.
+     */
     private static GateResult acceptsWrites(OtherMembers others) {
         if (others.cluster().alarms().stream().noneMatch(alarm -> alarm.kind().equals("NOSPACE"))) {
             return pass("No NOSPACE alarm is active.");
@@ -188,7 +191,7 @@ public final class RemovalGates {
                         new NextStep("Then clear the alarm", clearAlarms));
     }
 
-    /** Unlike a stop, a removal also reduces the quorum size, so a cluster of two can shrink without an outage. */
+    /** Unlike a stop, a removal also reduces the quorum size, so a two-member cluster can shrink without an outage. */
     private static GateResult remainingQuorum(OtherMembers others) {
         Member member = others.local().orElseThrow();
         if (others.voters().isEmpty()) {
@@ -219,21 +222,21 @@ public final class RemovalGates {
                 .toArray(NextStep[]::new);
     }
 
-    /** Like the stop gate, for an operation that may reuse the record of the member that it changes. */
+    /** A variant of the stop gate for operations that may reuse the disruption record of the affected member. */
     static GateResult noOtherDisruption(RecordState record) {
         return record instanceof RecordState.Owned
                 ? pass("No other member is down for maintenance.")
                 : StopGates.noOtherDisruption(record);
     }
 
-    /** Returns the gate that passes if the agent can control the unit. */
+    /** Checks whether the agent can control the unit. */
     public static GateView checkUnit(HealthObservation observation, ManualCommands manualCommands) {
         return StopGates.unitState(observation, manualCommands).toView(GateId.UNIT_STATE);
     }
 
     /**
-     * Returns the gate that passes if the local unit runs the leaving member. Otherwise a misconfigured agent would
-     * remove one member and stop another.
+     * Checks whether the local unit runs the leaving member. Otherwise a misconfigured agent would remove one member
+     * and stop another.
      *
      * @param dataOwner the member ID in the local WAL, or empty if the WAL is missing or corrupt
      */
@@ -269,7 +272,7 @@ public final class RemovalGates {
                 removeFromAnotherHost(cluster.find(leaving).isPresent() ? leaving : otherMember.get()));
     }
 
-    /** Returns the alternative to leave, for a host on which the agent cannot move the data aside. */
+    /** Returns the alternative to {@code leave} for a host on which the agent cannot move the data aside. */
     public static NextStep removeFromAnotherHost(MemberId member) {
         return new NextStep(
                         "Alternatively, stop and disable etcd here. To remove the member",

@@ -65,7 +65,7 @@ public final class StartGates {
      *
      * @param stoppedInvocationId the invocation that was stopped; if empty, the {@code restarted} gate is omitted
      * @param settleTime how long all other gates must pass without interruption
-     * @param overrides the soft gates that count as passed
+     * @param overrides the soft gates that are treated as passed
      */
     public StartGates(
             ClusterId clusterId,

@@ -42,7 +42,8 @@ import java.util.function.Function;
 
 /**
  * The gates for stopping the local etcd. They evaluate the other members, so an unhealthy local member may be restarted
- * as long as the others have a quorum without it. {@link RecoverGates} and {@link StartGates} reuse some of them.
+ * as long as the other members have a quorum without it. {@link RecoverGates} and {@link StartGates} reuse some of
+ * them.
  */
 public final class StopGates {
 
@@ -68,7 +69,7 @@ public final class StopGates {
             hard(GateId.SAME_MEMBER, context -> context.evaluateOthers(others -> sameMember(others, context))));
 
     /**
-     * The maximum lag of a voter, in raft entries. Statuses are read milliseconds apart and a busy cluster commits
+     * The maximum lag of a voter, in Raft entries. Statuses are read milliseconds apart and a busy cluster commits
      * about 10,000 entries per second, so a lag of a few hundred is noise. etcd starts to reject requests at a lag of
      * 5000 (maxGapBetweenApplyAndCommitIndex in v3_server.go).
      */
@@ -220,7 +221,8 @@ public final class StopGates {
     /**
      * Returns a failure unless a quorum currently confirms the member list and the list belongs to the recorded
      * cluster. The other gates count the members in this list, so a stale list or another cluster's list would
-     * invalidate them. So would a high-water record that this agent cannot read, because it may report a rollback.
+     * invalidate them. The check also fails if this agent cannot parse a high-water record, because that record may
+     * indicate a rollback.
      */
     static Optional<GateResult> checkMemberList(ClusterView cluster, String unit) {
         if (cluster.clusterMismatch().isPresent()) {
@@ -340,7 +342,7 @@ public final class StopGates {
                         new NextStep("To promote the member once it has caught up", "etcdctl member promote " + id),
                         new NextStep("If it is not needed, stop its etcd and run", "etcd-agentctl remove " + id)
                                 .optional())
-                // The record shows that an agent is adding the member, so the operator must not interfere.
+                // If a disruption record exists, an agent is adding the member and the operator must not intervene.
                 .withCause(GateId.NO_OTHER_DISRUPTION);
     }
 
@@ -488,7 +490,7 @@ public final class StopGates {
     /**
      * Passes if the member at the local endpoint is the one that the local unit runs and that the operation was
      * requested for. The other gates exclude the member at the local endpoint. If the endpoint pointed to a remote
-     * member, the stop would take down a member that they had counted toward the quorum.
+     * member, the stop would take down a member that those gates had counted toward the quorum.
      */
     private static GateResult sameMember(OtherMembers others, StopContext context) {
         ClusterView cluster = context.cluster();

@@ -19,7 +19,7 @@ public final class AuditLog {
     private static final int MAX_BODY_LENGTH = 2000;
 
     /**
-     * The limit per minute. It allows a client to try every route once, and caps typical output at about 100 KiB per
+     * The limit per minute. It allows a client to call every route once, and caps typical output at about 100 KiB per
      * minute.
      */
     private static final int MAX_LINES_PER_CLIENT = 60;

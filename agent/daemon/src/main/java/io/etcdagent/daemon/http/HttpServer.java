@@ -27,7 +27,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Serves HTTP/1.1 on the connections accepted by a listener. Connections are limited in total and per client. At either
- * limit, the longest-idle connection is evicted, so that idle or greedy clients cannot lock out others.
+ * limit, the longest-idle connection is evicted, so that clients that hold many idle connections cannot lock out
+ * others.
  *
  * <p>Each class of caller has its own server, threads and limits, so that remote clients and observers cannot starve
  * local operators.
@@ -176,11 +177,11 @@ public final class HttpServer implements AutoCloseable {
                 .addLast(new RequestHandler.ReadSuspender())
                 .addLast(new HttpServerCodec(config, MAX_PIPELINE_DEPTH))
                 .addLast(new RequestHandler.BodyAggregator())
-                // Placed after the aggregator, so that only complete requests reset the idle timer. This defeats
-                // clients that send a request one byte at a time.
+                // Placed after the aggregator, so that only complete requests reset the idle timer. This protects
+                // against clients that send a request one byte at a time.
                 .addLast(new IdleStateHandler(
                         0, timeouts.heartbeat().toNanos(), timeouts.idle().toNanos(), TimeUnit.NANOSECONDS))
-                // Delivers one request at a time and holds back pipelined ones.
+                // Delivers one request at a time and queues pipelined requests.
                 .addLast(new FlowControlHandler())
                 .addLast(connection);
         return true;

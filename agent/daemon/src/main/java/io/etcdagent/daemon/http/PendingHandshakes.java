@@ -10,9 +10,9 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Limits the number of unfinished TLS handshakes. At the limit, the address with the most handshakes loses its oldest one.
- * An unauthenticated client therefore displaces its own connections, and never delays the acceptance of others. Not
- * thread-safe.
+ * Limits the number of unfinished TLS handshakes. When the limit is exceeded, the oldest handshake from the address
+ * with the most handshakes is evicted. A client that floods the port therefore evicts its own connections and does not
+ * delay other clients. Not thread-safe.
  */
 final class PendingHandshakes {
 

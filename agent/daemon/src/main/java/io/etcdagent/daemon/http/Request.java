@@ -14,8 +14,8 @@ import java.util.stream.Stream;
  * An HTTP request and its caller. Because etcd keys are binary, the path and query are stored with one char per byte
  * and decoded as UTF-8 only on demand.
  *
- * <p>Parameters that the route does not read are considered unknown. {@link #rejectUnknownParameters} fails the request
- * in that case, so that a parameter is never silently ignored.
+ * <p>{@link #rejectUnknownParameters} fails the request if it has a parameter that the route did not read, so that a
+ * parameter is never silently ignored.
  */
 public final class Request {
 

@@ -73,7 +73,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     }
 
     /**
-     * Keeps reading suspended while auto-read is off. Netty's decoders would otherwise read on as long as a pipelined
+     * Keeps reading suspended while auto-read is off. Netty's decoders would otherwise keep reading while a pipelined
      * request is incomplete.
      */
     static final class ReadSuspender extends ChannelOutboundHandlerAdapter {

@@ -263,7 +263,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         }
     }
 
-    /** Ends an event stream normally, but aborts a body so that the client can tell that it is incomplete. */
+    /** Ends an event stream normally, but aborts a body so that the client can detect the truncation. */
     void onServerShutdown() {
         if (response instanceof Response.Events) {
             finish();

@@ -82,7 +82,7 @@ public final class Router {
     /**
      * Creates a router.
      *
-     * @param forbiddenHint tells a denied caller how to obtain a higher role
+     * @param forbiddenHint text for 403 responses that explains how to obtain a higher role
      */
     public Router(List<Route> routes, String forbiddenHint, AuditLog audit) {
         this.routes = List.copyOf(routes);
@@ -117,7 +117,7 @@ public final class Router {
         return new Response.Document(problem.status(), Routes.PROBLEM_JSON, Messages.toJson(problem));
     }
 
-    /** Converts a failure to a problem. An internal error is logged and reported only by its ID. */
+    /** Converts a failure to a problem. An internal error is logged, and the client receives only an error ID. */
     Problem toProblem(Request request, Exception failure) {
         if (failure instanceof ApiException apiException) {
             return apiException.problem();

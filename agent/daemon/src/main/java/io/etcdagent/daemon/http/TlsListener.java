@@ -244,7 +244,10 @@ public final class TlsListener implements AutoCloseable {
         HttpServer.close(channel.pipeline().firstContext(), reason);
     }
 
-    /** Skips the tasks of closed connections, so that the handshake limit also limits the work ahead of a new client. */
+    /**
+     * Returns an executor that skips the tasks of closed connections, so that evicted handshakes do not delay new
+     * clients.
+     */
     private Executor handshakeExecutorFor(Channel channel) {
         return task -> handshakeExecutor.execute(() -> {
             if (channel.isActive()) {
@@ -325,7 +328,7 @@ public final class TlsListener implements AutoCloseable {
 
     /**
      * Identifies the client by its certificate, independently of its address. The common name is quoted and escaped.
-     * The name that granted the role is added if it is a different one.
+     * The name that granted the role is appended if it differs from the common name.
      */
     private Caller caller(X509Certificate certificate, String remoteAddress) {
         CertificateRoles.Grant grant = settings.roles().resolve(certificate);
@@ -391,7 +394,7 @@ public final class TlsListener implements AutoCloseable {
                 error = Optional.of("internal error during validation");
             }
             if (error.isPresent()) {
-                // Remove it now, so that a slow close does not log this again.
+                // Remove the connection now, so that the warning is not repeated if closing is slow.
                 connections.remove(this);
                 log.warn(
                         "Closing connection from {}: certificate is no longer valid: {}",

@@ -153,7 +153,7 @@ public final class AgentMetrics {
         page.put("etcd_agent_alarms_read_success", cluster.alarmsFailure().isEmpty());
     }
 
-    /** Writes only the members on the latest member list, so that removed members disappear. */
+    /** Writes only the members on the latest member list, so that removed members are no longer exported. */
     private static void writeMembers(PrometheusText page, MemberList list, ClusterView cluster) {
         String clusterId = list.clusterId().hex();
         cluster.localId()
@@ -191,7 +191,7 @@ public final class AgentMetrics {
         page.put("etcd_agent_member_raft_index", unsignedToDouble(status.raftIndex()), name, id);
         page.put("etcd_agent_member_db_size_bytes", status.dbSize(), name, id);
         page.put("etcd_agent_member_db_size_in_use_bytes", status.dbSizeInUse(), name, id);
-        // etcd 3.3 does not send this field, which then reads as 0.
+        // An applied index of 0 is treated as not reported.
         if (status.raftAppliedIndex() != 0) {
             double applied = unsignedToDouble(status.raftAppliedIndex());
             page.put("etcd_agent_member_raft_applied_index", applied, name, id);

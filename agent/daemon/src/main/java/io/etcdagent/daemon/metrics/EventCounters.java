@@ -29,8 +29,8 @@ import java.util.stream.DoubleStream;
 import java.util.stream.Stream;
 
 /**
- * Counts operations and gate refusals since the agent started, and measures how long the restart lock is awaited and
- * held. Thread-safe.
+ * Counts operations and gate refusals since the agent started, and measures the wait and hold times of the restart
+ * lock. Thread-safe.
  *
  * <p>All counters are initialized to 0, so that Prometheus sees the first event as an increase.
  */
@@ -42,7 +42,7 @@ public final class EventCounters {
     private static final String LOCK_WAITING = "etcd_agent_lock_waiting_seconds";
     private static final String LOCK_HELD = "etcd_agent_lock_held_seconds";
 
-    /** The buckets, in seconds, range from a single write to the five-minute catch-up timeout. */
+    /** The buckets, in seconds, range from the duration of a single write to the five-minute catch-up timeout. */
     private static final Histogram EMPTY = new Histogram(
             DoubleStream.of(0.1, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300)
                     .mapToObj(bound -> new Bucket(bound, 0))
@@ -146,7 +146,7 @@ public final class EventCounters {
         }
     }
 
-    /** Returns a factory of listeners that measure how long the restart lock is awaited and held. */
+    /** Returns a factory of listeners that measure the wait and hold times of the restart lock. */
     public Supplier<RestartLock.Listener> lockListenerFactory() {
         return ClaimTimer::new;
     }

@@ -31,7 +31,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Completes the work that a failed operation or a previous agent process left behind: an etcd that may have been
  * stopped, a stop that must remain in effect, or a disruption record of the local member. The observed state takes
- * precedence over the checkpoint. A pass may run whenever no operation is running.
+ * precedence over the checkpoint. A recovery pass can run whenever no operation is running.
  *
  * <p>The cases are checked in this order:
  *
@@ -39,21 +39,21 @@ import org.slf4j.LoggerFactory;
  *   <li>The checkpoint is unreadable: etcd is started only if the disruption record shows that it should be running.
  *   <li>A replacement was not committed: it is cleaned up.
  *   <li>A hook is still running: etcd is started after the hook exits.
- *   <li>The agent may have stopped etcd: it is started now or, if that is unsafe, held down until an operator starts
- *       it. All remaining cases need the disruption record, and therefore a quorum.
- *   <li>The guard has let a systemd job stop etcd: etcd is never started, and the record is removed once systemd has
- *       no job for it and the member passes the start gates.
- *   <li>The checkpoint has an explicit stop: the member stays down, unless the stop never took effect. The same applies
- *       to a reboot lock until the host has rebooted.
- *   <li>Only the record has an explicit stop: the member stays down, unless it is running and may never have been
+ *   <li>The agent may have stopped etcd: etcd is started now or, if that is unsafe, kept stopped until an operator
+ *       starts it. All remaining cases need the disruption record, and therefore a quorum.
+ *   <li>The guard has let a systemd job stop etcd: etcd is never started, and the record is removed once systemd has no
+ *       job for the unit and the member passes the start gates.
+ *   <li>The checkpoint shows an explicit stop: the member stays down, unless the stop never took effect. The same
+ *       applies to a reboot lock until the host has rebooted.
+ *   <li>Only the record shows an explicit stop: the member stays down, unless it is running and may never have been
  *       stopped.
- *   <li>Neither the checkpoint nor the record has unfinished work: there is nothing to do.
+ *   <li>Neither the checkpoint nor the record shows unfinished work: there is nothing to do.
  *   <li>Otherwise the record is removed and the checkpoint is completed: immediately if the member was never affected,
- *       or else once it passes the start gates.
+ *       or otherwise after it passes the start gates.
  * </ol>
  *
- * <p>A committed replacement is not handled here. {@link Operations} resumes it as an operation, see
- * {@link #prepareResume}.
+ * <p>A committed replacement is not handled here. {@link Operations} resumes it as an operation (see
+ * {@link #prepareResume}).
  */
 final class CrashRecovery {
 
@@ -103,7 +103,7 @@ final class CrashRecovery {
     /** Shared by all passes, because a member can be down for hours while a pass takes seconds. */
     private final RescueTimerRenewal timer;
 
-    /** The deadline of a hook that a previous agent process started. The hook gets its full timeout again. */
+    /** The deadline of a hook that a previous agent process started. The timeout restarts with this process. */
     private @Nullable Deadline hookDeadline;
 
     private @Nullable Deadline hookStateDeadline;
@@ -213,7 +213,7 @@ final class CrashRecovery {
             throws OperationStoreException, InterruptedException {
         OperationCheckpoint running = state.running();
         Disruption disruption = state.disruption();
-        // If the start could not be checkpointed, the record still shows it.
+        // The record shows the start phase even if the checkpoint could not be written.
         boolean startRecorded = disruption != null && PhaseRules.hasReachedStart(disruption.kind(), disruption.phase());
         if (isGuardedStop(running, disruption)) {
             return resolveGuardedStop(state);
@@ -230,8 +230,8 @@ final class CrashRecovery {
         boolean sameOperation = latest != null && latest.operationId().equals(disruption.operation());
         boolean stopOnlyInRecord = disruption.isKeepingMemberDown() && running == null && !sameOperation;
         if (stopOnlyInRecord) {
-            // A stop that is refused at the last moment cannot remove its record without a quorum, and a later
-            // operation may since have overwritten the stop's checkpoint.
+            // If the final gate check refuses a stop and there is no quorum, the record cannot be removed. A later
+            // operation may then overwrite the checkpoint of that stop.
             boolean neverStopped = disruption.phase() == Phase.STOP
                     && readUnitState().map(UnitState::isActive).orElse(false);
             return neverStopped
@@ -239,11 +239,12 @@ final class CrashRecovery {
                     : pendingMaintenance(
                             disruption, Notice.of(disruption.describe()).withNext(NextCommands.START));
         }
-        // If the operation has finished but its record remains, it was undone and failed to remove the record.
+        // If the operation has finished but its record remains, the undo failed to remove the record.
         boolean undone = sameOperation && running == null;
         boolean affected = state.mayHaveStoppedEtcd()
                 || (!undone && PhaseRules.mayHaveAffectedEtcd(disruption.kind(), disruption.phase()));
-        // Do not wait for an unaffected member. It may have been unhealthy before, and the record blocks its restart.
+        // Do not wait for an unaffected member. It may have been unhealthy before, and the record would block its
+        // restart.
         return affected ? startAndVerify(state) : complete(state, true);
     }
 
@@ -267,15 +268,15 @@ final class CrashRecovery {
     }
 
     /**
-     * Starts etcd. Needs neither the record, the member ID nor a quorum, which may depend on this member. The start is
-     * requested even if etcd appears to be running, to cancel a stop job that may still be queued in systemd. For the
-     * same reason, nothing is cleaned up until a start request succeeds.
+     * Starts etcd. Does not need the record, the member ID, or a quorum, because the quorum may depend on this member.
+     * The start is requested even if etcd appears to be running, to cancel a stop job that may still be queued in
+     * systemd. For the same reason, nothing is cleaned up until a start request succeeds.
      *
      * @return the pending work if etcd was not started
      */
     private Optional<PendingWork> startOrHoldDown(OperationCheckpoint checkpoint, String memberLabel) {
         String holdDownReason = checkpoint.holdDownReason();
-        // A passing preflight does not end the hold-down: the operator may still be copying data back.
+        // Keep etcd stopped even if the preflight now passes, because the operator may still be restoring data.
         if (holdDownReason != null && !isKnownToBeUp()) {
             return Optional.of(holdDown(memberLabel, holdDownReason));
         }
@@ -323,14 +324,15 @@ final class CrashRecovery {
     }
 
     /**
-     * Cleans up an uncommitted replacement. If it or the previous operation may have stopped a running etcd, etcd is
-     * started first, because the quorum may depend on this member.
+     * Cleans up an uncommitted replacement. If the replacement or the previous operation may have stopped a running
+     * etcd, etcd is started first, because the quorum may depend on this member.
      */
     private PendingWork cleanUpReplacement(OperationCheckpoint replacement) {
         OperationCheckpoint stoppingOperation = replacement.baselineOrNone().unitDown()
                 ? replacement.previous()
                 : replacement.findUnfinished().orElse(null);
-        // If a previous replacement found etcd down, its own cleanup decides whether etcd is started.
+        // If a previous replacement found etcd down, the cleanup of that replacement determines whether etcd is
+        // started.
         if (stoppingOperation != null
                 && !replacement.keepsMemberDown()
                 && !stoppingOperation.baselineOrNone().unitDown()
@@ -368,7 +370,8 @@ final class CrashRecovery {
 
     /**
      * Returns whether the hook of a restart is still running, and stops it if it has timed out. The hook can be running
-     * while the checkpoint is still in the stop phase, because later phases start even if they cannot be written.
+     * while the checkpoint is still in the stop phase, because later phases start even if the checkpoint cannot be
+     * written.
      */
     private boolean isHookRunning(OperationCheckpoint checkpoint) {
         String name = checkpoint.hook();
@@ -378,7 +381,7 @@ final class CrashRecovery {
         try {
             return pollHook(name, isFromPreviousBoot(checkpoint));
         } catch (UnitException e) {
-            // A single failed query proves nothing.
+            // The error may be transient, so retry until the timeout.
             if (hookStateDeadline == null) {
                 hookStateDeadline = time.after(HOOK_STATE_TIMEOUT);
             }
@@ -425,7 +428,10 @@ final class CrashRecovery {
 
     // Guarded stops
 
-    /** Either source is sufficient, because the checkpoint can be lost and the record can be removed by force. */
+    /**
+     * Returns whether the checkpoint or the record shows a guarded stop. Either is sufficient, because the checkpoint
+     * can be lost and the record can be removed by force.
+     */
     private static boolean isGuardedStop(@Nullable OperationCheckpoint running, @Nullable Disruption disruption) {
         if (running != null && running.mayHaveStoppedEtcd()) {
             return running.kind() == OperationKind.GUARD;
@@ -433,7 +439,10 @@ final class CrashRecovery {
         return disruption != null && disruption.kind() == OperationKind.GUARD && disruption.isKeepingMemberDown();
     }
 
-    /** Ends a guarded stop once etcd is running and healthy, whether its job has completed or was canceled. */
+    /**
+     * Ends a guarded stop once etcd is running and healthy, regardless of whether the systemd job completed or was
+     * canceled.
+     */
     private PendingWork resolveGuardedStop(RecoveryState state) throws OperationStoreException, InterruptedException {
         StoredDisruption record = state.record();
         if (record != null && record.disruption().phase() == Phase.RECORD) {
@@ -450,7 +459,8 @@ final class CrashRecovery {
         if (!verified && !StartGates.isMismatch(failedGates)) {
             return new PendingWork.Maintenance(notice.withDetail(Gate.summary(failedGates)), /* guarded= */ true);
         }
-        // A job that was queued during the verification is still waiting, because its operation needs this thread.
+        // A job that was queued during the verification is still blocked, because its guard operation runs on this
+        // thread.
         return complete(state, verified);
     }
 
@@ -549,7 +559,7 @@ final class CrashRecovery {
         MemberStart start = lifecycle.newRecoveryStart(state.node(), state.running(), timer, new LoggingListener());
         Deadline deadline = time.after(PASS_TIMEOUT);
         // A defragmentation never stops etcd, so etcd is started only if it has crashed. The record is kept until the
-        // member is healthy, because etcd continues to defragment after the agent dies.
+        // member is healthy, because etcd continues to defragment after an agent crash.
         Disruption disruption = state.disruption();
         boolean onlyDefragmented = !state.mayHaveStoppedEtcd() && disruption != null && disruption.isDefragmentation();
         if (!onlyDefragmented) {
@@ -578,10 +588,10 @@ final class CrashRecovery {
     }
 
     /**
-     * Removes the record and completes the checkpoint. A timer that cannot be disarmed does not prevent this, because
-     * the record blocks all other members.
+     * Removes the record and completes the checkpoint. Proceeds even if the rescue timer cannot be disarmed, because
+     * the record blocks operations on all other members.
      *
-     * @param verified false if the member came back with different peers or older data
+     * @param verified false if the member restarted with different peers or older data
      */
     private PendingWork complete(RecoveryState state, boolean verified) throws OperationStoreException {
         timer.disarm();
@@ -606,7 +616,7 @@ final class CrashRecovery {
     }
 
     private OperationCheckpoint toCompleted(OperationCheckpoint checkpoint, boolean verified) {
-        // An operation that reboots the host can only succeed after the next boot.
+        // An operation that reboots the host can succeed only after the next boot.
         boolean rebooted = checkpoint.isReboot() && checkpoint.mayHaveStoppedEtcd() && isFromPreviousBoot(checkpoint);
         boolean guarded = checkpoint.kind() == OperationKind.GUARD && checkpoint.mayHaveStoppedEtcd();
         if ((rebooted || guarded) && verified) {
@@ -625,8 +635,8 @@ final class CrashRecovery {
     }
 
     /**
-     * Returns whether etcd was restarted although the agent died with the checkpoint in the stop phase. A rollout would
-     * otherwise restart the member again. Always false for a restart with a hook, because the hook did not run.
+     * Returns whether etcd was restarted even though the agent crashed with the checkpoint in the stop phase. A rollout
+     * would otherwise restart the member again. Always false for a restart with a hook, because the hook did not run.
      */
     private boolean wasRestarted(OperationCheckpoint checkpoint) {
         if (checkpoint.kind() != OperationKind.RESTART

@@ -24,8 +24,8 @@ import org.slf4j.LoggerFactory;
  * Removes a disruption record that its owner has failed to remove.
  *
  * <p>A healthy member does not prove that the record is obsolete, because its agent may be paused between the final
- * gate check and the stop. Only that agent can tell, so only it unlocks without force, and only while no operation is
- * running. Two agents never share a node, see {@link io.etcdagent.daemon.storage.StateDirectory}.
+ * gate check and the stop. An unlock without force is therefore allowed only on that agent, and only while no operation
+ * is running. Two agents never share a node (see {@link io.etcdagent.daemon.storage.StateDirectory}).
  */
 public final class DisruptionUnlocker {
 
@@ -54,8 +54,8 @@ public final class DisruptionUnlocker {
      * Removes the disruption record.
      *
      * @param operationId the operation to which the record must belong
-     * @param force whether to skip the checks of the recorded member; a record of the local member is still not removed
-     *     while this agent is busy
+     * @param force whether to skip the checks of the member named in the record; even with force, a record of the local
+     *     member is not removed while this agent is busy
      * @throws CoordinationException if the record cannot be read or removed, or has an unsupported version
      */
     public void unlock(String operationId, String reason, String requestedBy, boolean force)

@@ -13,11 +13,11 @@ import java.util.List;
 /**
  * Lets another program stop etcd. Writes a disruption record like a {@link StopOperation}, but leaves the stop to a
  * reboot ({@link OperationKind#REBOOT_LOCK}) or to a pending systemd job ({@link OperationKind#GUARD}).
- * {@link CrashRecovery} removes the record once the member is back, and a {@link StartOperation} removes it at any
- * time.
+ * {@link CrashRecovery} removes the record once the member is healthy again. A {@link StartOperation} can remove it at
+ * any time.
  *
- * <p>Never asks systemd to start or stop a unit: that would replace the pending job, and during shutdown systemd
- * rejects such requests.
+ * <p>This operation never starts or stops a unit. Doing so would replace the pending job, and systemd rejects these
+ * requests during shutdown.
  */
 final class ExternalStopOperation extends Operation {
 
@@ -30,7 +30,7 @@ final class ExternalStopOperation extends Operation {
         this.stop = lifecycle.newStop(run, gates);
     }
 
-    /** Omits the gates of the restart lock and the disruption record, for a member that already holds the record. */
+    /** Filters out the restart lock and disruption record gates, for a member that already holds the record. */
     static List<GateView> withoutLockGates(List<GateView> gates) {
         return gates.stream()
                 .filter(gate -> !gate.is(GateId.NO_OTHER_DISRUPTION) && !gate.is(GateId.LOCK_AVAILABLE))
@@ -68,7 +68,7 @@ final class ExternalStopOperation extends Operation {
 
     /**
      * Checks the other members again under the existing record. Crash recovery runs on the same thread, so it cannot
-     * remove the record meanwhile, and its next pass finds the pending job.
+     * remove the record during this check. The next recovery pass detects the pending job.
      */
     private OperationResult reuseRecord() {
         run.events().enterPhase(Phase.CHECK, "checking the gates; this member already holds the disruption record");

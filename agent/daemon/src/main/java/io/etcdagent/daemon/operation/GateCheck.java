@@ -179,7 +179,7 @@ public final class GateCheck implements OperationGates {
     /**
      * Returns the state of the disruption record for an operation that holds the lock.
      *
-     * @param reusable matches a record of another operation that does not block this one
+     * @param reusable matches records of other operations that do not block the caller
      */
     public RecordState recordStateUnderLock(OperationRun run, boolean recordWritten, Predicate<Disruption> reusable) {
         RecordState state =
@@ -203,7 +203,7 @@ public final class GateCheck implements OperationGates {
         return readRecordState(coordination.record(), isOwned);
     }
 
-    /** Returns the state of the given disruption record, which may be that of another cluster. */
+    /** Returns the state of the given disruption record, which may belong to another cluster. */
     public static RecordState readRecordState(DisruptionRecord record, Predicate<Disruption> isOwned) {
         try {
             Disruption disruption =

@@ -33,8 +33,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides whether a systemd job that is about to stop etcd may proceed. etcd-agent-guard.service holds the job back and
- * repeats its request until the job may proceed or is refused.
+ * Decides whether a systemd job that is about to stop etcd may proceed. etcd-agent-guard.service blocks the job and
+ * polls the agent until the job is allowed or refused.
  *
  * <p>A waiting job holds neither the restart lock nor the operation thread, so it does not block the repair that it is
  * waiting for. Once the gates pass, an {@link ExternalStopOperation} writes the disruption record. Thread-safe.
@@ -46,7 +46,7 @@ public final class Guard {
     /** The ID of the health check. */
     public static final String CHECK_ID = "guard";
 
-    /** A smaller cluster can never spare a member. */
+    /** A smaller cluster loses its quorum when any voter stops. */
     private static final int MIN_VOTERS = 3;
 
     /** Much longer than a leadership transfer, but short enough that an exempt job is delayed by less than a second. */
@@ -63,7 +63,7 @@ public final class Guard {
     private static final Duration REFUSAL_RETENTION = Duration.ofHours(24);
 
     /**
-     * A refused job, which is reported until another job is permitted, etcd restarts, or the retention expires.
+     * A refused job. It is reported until another job is allowed, etcd restarts, or the retention period expires.
      *
      * @param invocationId the invocation of etcd that kept running
      */
@@ -77,7 +77,7 @@ public final class Guard {
 
     private volatile @Nullable Refusal lastRefusal;
 
-    /** Until this deadline, the local member is assumed to be serving, because it was during a recent request. */
+    /** The local member was serving during a recent request and is assumed to be serving until this deadline. */
     private volatile Deadline servingUntil;
 
     public Guard(LocalEtcd localEtcd, HealthMonitor health, GateCheck gates, Operations operations, Time time) {
@@ -113,8 +113,8 @@ public final class Guard {
     }
 
     /**
-     * Returns the reason if the job is exempt from the lock. Uses the latest health check, because a new one can be
-     * slow.
+     * Returns why the job is exempt from the lock, or empty if it is not exempt. Uses the cached health check result,
+     * because a new check can be slow.
      */
     private Optional<String> findExemption() throws InterruptedException {
         if (localEtcd.unit().isStopRequested() || isHookRunning()) {
@@ -130,7 +130,7 @@ public final class Guard {
         if (cluster.members().filter(list -> list.voters().size() < MIN_VOTERS).isPresent()) {
             return Optional.of("The cluster has fewer than three voters.");
         }
-        // Neither source is sufficient on its own: the check may be stale, and a read fails during any election.
+        // Use both sources, because the health check may be stale and a read fails during an election.
         if (cluster.localMember().filter(cluster::isServing).isPresent() || awaitLocalRead()) {
             servingUntil = time.after(ELECTION_TIMEOUT);
         } else if (servingUntil.isExpired()) {
@@ -139,7 +139,7 @@ public final class Guard {
         return Optional.empty();
     }
 
-    /** A hook may start and restart etcd, for example by upgrading its package. */
+    /** Returns whether a hook is running. A hook may start or restart etcd, for example during a package upgrade. */
     private boolean isHookRunning() {
         return operations
                 .current()
@@ -190,7 +190,7 @@ public final class Guard {
         return waitOrRefuse(request, result.gates().isEmpty() ? describeCause(notice) : Gate.summary(result.gates()));
     }
 
-    /** Waits for the operation to finish and returns it. After a timeout, it may still be running. */
+    /** Waits for the operation to finish and returns it. If the wait times out, the operation may still be running. */
     private OperationView runOperation(OperationRequest request, String requestedBy)
             throws RequestRefusedException, InterruptedException {
         String id = operations
@@ -207,7 +207,7 @@ public final class Guard {
         return events.view();
     }
 
-    /** Omits the next steps, which apply to the operation and not to the job. */
+    /** Returns the cause without the next steps, which apply to the operation and not to the job. */
     private static String describeCause(Notice notice) {
         return notice.details().isEmpty() ? notice.summary() : String.join(" ", notice.details());
     }

@@ -12,18 +12,18 @@ import org.slf4j.LoggerFactory;
 /**
  * Runs the operator's hook while etcd is down.
  *
- * @param timeout how long a hook may run, which is also how long a host may take to reboot
+ * @param timeout the maximum duration of a hook or a host reboot
  */
 public record HookRunner(Hooks hooks, Duration timeout) {
 
     private static final Logger log = LoggerFactory.getLogger(HookRunner.class);
 
-    /** How long a hook may take to exit once it is asked to stop. */
+    /** How long a hook may take to exit after a stop request. */
     static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration MAX_POLL_INTERVAL = Duration.ofMillis(500);
 
-    /** Polling starts fast, so that a short hook does not prolong the downtime. */
+    /** The initial interval is short, so that a short hook does not prolong the downtime. */
     private static final Duration INITIAL_POLL_INTERVAL = MAX_POLL_INTERVAL.dividedBy(16);
 
     /** Hook output is published as events, and a flood of events must not delay the start of etcd. */
@@ -74,14 +74,14 @@ public record HookRunner(Hooks hooks, Duration timeout) {
 
     /**
      * Returns the result of a hook that was started during this boot, or empty while it is running. A hook that has
-     * requested a reboot counts as running: etcd must not be started, nor the disruption record removed, just before
-     * the host shuts down.
+     * requested a reboot is treated as running, because the agent must not start etcd or remove the disruption record
+     * just before the host shuts down.
      */
     static Optional<Hooks.HookResult> readResult(Hooks.RunningHook hook) throws UnitException {
         return hook.result().filter(result -> !result.succeeded() || !OperationRequest.isRebootHook(hook.name()));
     }
 
-    /** Treats a failed query as "still running", so that it is repeated until the timeout. */
+    /** Treats a failed query as "still running", so that the query is retried until the timeout. */
     private static Optional<Hooks.HookResult> tryReadResult(Hooks.RunningHook hook) {
         try {
             return readResult(hook);

@@ -29,8 +29,8 @@ public record JoinPlan(
      *
      * @param id the member ID in hexadecimal
      * @param label the name and ID, for messages
-     * @param host the name by which operators know its host
-     * @param live whether it is a healthy voter, which is removed last instead of first
+     * @param host the name of the member's host, as shown to operators
+     * @param live whether the member is a healthy voter, in which case it is removed last instead of first
      */
     @Json
     public record ReplacedMember(String id, String label, String host, boolean live) {

@@ -83,7 +83,7 @@ public final class MemberLifecycle {
     /**
      * Creates a start for crash recovery. etcd may never have been stopped, so any invocation is accepted.
      *
-     * @param checkpoint the interrupted operation, or null if only its disruption record is left
+     * @param checkpoint the interrupted operation, or null if only its disruption record remains
      */
     MemberStart newRecoveryStart(
             LocalNode node,
@@ -123,8 +123,8 @@ public final class MemberLifecycle {
     }
 
     /**
-     * Starts the stopped member, waits for the start gates, and then removes the disruption record. Regardless of any
-     * failure, etcd is started unless that is unsafe, and the record is kept until the member is up.
+     * Starts the stopped member, waits for the start gates, and then removes the disruption record. etcd is started
+     * even after an earlier failure, unless starting it is unsafe. The record is kept until the member is up.
      *
      * @param priorFailure a failure of the stop or the hook, which fails the operation; null if there was none
      */
@@ -132,12 +132,12 @@ public final class MemberLifecycle {
         List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
         MemberStart start = newStart(run);
         start.useBriefProgress();
-        // Start first, so that no slow write prolongs the downtime.
+        // Start etcd first, so that a slow write cannot prolong the downtime.
         start.startIfNotRunning();
         if (start.unsafeStart().isPresent()) {
             return run.holdDown(start.unsafeStart().get(), priorFailures);
         }
-        // A stop operation has not armed the timer yet. From here on, etcd must come up even if the agent dies.
+        // A stop operation has not armed the timer yet. From this point on, etcd must start even if the agent crashes.
         run.timerRenewal().ensureStarted();
         run.advance(Phase.START, "starting etcd");
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
@@ -160,7 +160,7 @@ public final class MemberLifecycle {
         }
         OperationResult result;
         if (!failedGates.isEmpty()) {
-            // Remove the record anyway: it would block the other agents forever, and their gates detect the mismatch.
+            // Remove the record anyway, or it would block the other agents forever. Their gates detect the mismatch.
             Notice notice = Notice.of(label + " was " + action + " but failed its verification.")
                     .withDetails(priorFailures);
             result = OperationResult.of(OperationState.FAILED, notice).withGates(failedGates);

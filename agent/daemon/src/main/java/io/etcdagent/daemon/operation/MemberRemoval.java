@@ -18,8 +18,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Removes a member, local or remote, dead or alive, from the cluster. Every method is idempotent. The caller must hold
- * a disruption record, so that no other member is stopped during the removal.
+ * Removes a local or remote member from the cluster, whether or not it is running. Every method is idempotent. The
+ * caller must hold a disruption record, so that no other member is stopped during the removal.
  */
 public final class MemberRemoval {
 
@@ -28,7 +28,8 @@ public final class MemberRemoval {
             "Clients with static endpoints, such as kube-apiserver and Patroni, must be updated.";
 
     /**
-     * etcd refuses to remove a live voter until the others have been connected for 5 s (mayRemoveMember in server.go).
+     * etcd refuses to remove a live voter until the other voters have been connected for 5 s (mayRemoveMember in
+     * server.go).
      */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(30);
 
@@ -106,8 +107,9 @@ public final class MemberRemoval {
     }
 
     /**
-     * Deletes the agent state of a removed member, including a disruption record that it can no longer delete itself.
-     * The rollback detector deletes its high-water record, and a rollout skips its step.
+     * Deletes the agent state of a removed member, including its disruption record, which its own agent can no longer
+     * delete. The member's high-water record is deleted by the rollback detector, and its rollout step is skipped by
+     * the rollout.
      */
     public void cleanUp(MemberId removedMember) throws CoordinationException {
         Optional<StoredDisruption> stored = disruptionRecord.read();

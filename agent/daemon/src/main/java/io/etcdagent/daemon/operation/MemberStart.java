@@ -30,7 +30,7 @@ public final class MemberStart {
     private static final Duration MIN_POLL_INTERVAL = Duration.ofMillis(50);
     private static final Duration MAX_POLL_INTERVAL = Duration.ofSeconds(1);
 
-    /** How long etcd must keep exiting before that is reported. Long enough for a second start. */
+    /** How long etcd must keep exiting before a crash loop is reported. Allows for a second start attempt. */
     private static final Duration CRASH_LOOP_TIMEOUT = START_RETRY_DELAY.plusSeconds(3);
 
     /** How long a mismatch must persist before it is reported, because a member's status can lag behind its reads. */
@@ -82,8 +82,8 @@ public final class MemberStart {
     }
 
     /**
-     * Starts etcd unless it is known to be running: a redundant start is harmless, but a missing one leaves the member
-     * down. Failures are reported to the listener, and a later call retries.
+     * Starts etcd unless it is known to be running. A redundant start is harmless, but a skipped start leaves the
+     * member down. Failures are reported to the listener, and a later call retries.
      */
     public void startIfNotRunning() {
         if (nextStartAttempt != null && !nextStartAttempt.isExpired()) {
@@ -142,7 +142,7 @@ public final class MemberStart {
         if (unsafeStart != null) {
             timer.disarmIfStarted();
         } else if (!startRefused) {
-            // Not renewed after a refused start: if the agent cannot start etcd, the timer must be allowed to elapse.
+            // Do not renew the timer after a refused start. If the agent cannot start etcd, the timer must elapse.
             timer.ensureStarted();
             timer.renewIfDue();
         }
@@ -151,13 +151,13 @@ public final class MemberStart {
     /**
      * Keeps etcd running until all start gates pass or the deadline expires. The settle time may exceed the deadline.
      *
-     * @return the gates that failed in the last observation, which is empty if the member is healthy
+     * @return the gates that failed in the last observation, or an empty list if the member is healthy
      */
     public List<GateView> startAndAwaitHealthy(Deadline deadline) throws InterruptedException {
         return startAndAwaitHealthy(deadline, observation -> false);
     }
 
-    /** Like {@link #startAndAwaitHealthy(Deadline)}, but returns early if an observation shows that waiting is futile. */
+    /** Like {@link #startAndAwaitHealthy(Deadline)}, but returns early if an observation matches {@code isFatal}. */
     public List<GateView> startAndAwaitHealthy(Deadline deadline, Predicate<HealthObservation> isFatal)
             throws InterruptedException {
         return await(deadline, this::ensureRunning, isFatal);
@@ -170,7 +170,8 @@ public final class MemberStart {
 
     /**
      * Like {@link #startAndAwaitHealthy}, for a member that the agent did not stop. Starts etcd only if it has crashed,
-     * as it does when a defragmentation fills the disk. An inactive unit was stopped by an operator and is left alone.
+     * for example because a defragmentation filled the disk. An inactive unit was stopped by an operator and is not
+     * started.
      */
     public List<GateView> awaitHealthy(Deadline deadline) throws InterruptedException {
         return await(deadline, this::startIfCrashed, observation -> false);
@@ -226,11 +227,11 @@ public final class MemberStart {
                 return failedGates;
             }
             listener.reportWaiting(failedGates);
-            // Poll at a tenth of the elapsed time, so that a member that stays down causes little load.
-            Duration tenth = Duration.ofNanos((time.nanos() - startNanos) / 10);
+            // Use a tenth of the elapsed time as the poll interval, to limit the load during a long outage.
+            Duration backoff = Duration.ofNanos((time.nanos() - startNanos) / 10);
             Duration interval =
-                    Collections.min(List.of(MAX_POLL_INTERVAL, Collections.max(List.of(MIN_POLL_INTERVAL, tenth))));
-            // The observation counts toward the interval. It blocks while etcd starts, and is outdated when it returns.
+                    Collections.min(List.of(MAX_POLL_INTERVAL, Collections.max(List.of(MIN_POLL_INTERVAL, backoff))));
+            // The observation counts toward the interval. It blocks while etcd starts, so its result is already stale.
             sleeper.await(Collections.max(List.of(Duration.ZERO, interval.minusNanos(time.nanos() - attemptNanos))));
         }
     }

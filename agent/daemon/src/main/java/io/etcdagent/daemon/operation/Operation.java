@@ -29,7 +29,7 @@ public abstract class Operation {
     /**
      * Acknowledges the problem that the operation is waiting on. May be called from any thread.
      *
-     * @return false if the operation is not waiting for an acknowledgement
+     * @return false if the operation is not waiting for an acknowledgment
      */
     protected boolean acknowledge() {
         return false;

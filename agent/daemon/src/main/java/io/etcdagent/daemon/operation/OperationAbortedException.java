@@ -11,7 +11,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Thrown to end an operation before its point of no return. The caller must then call {@link OperationRun#undo}.
  *
- * <p>The factory methods take only the cause. The outcome, such as "Restart failed. Nothing was stopped.", is added here.
+ * <p>The factory methods take only the cause. The outcome, such as "Restart failed. Nothing was stopped.", is added by
+ * this class.
  */
 public final class OperationAbortedException extends Exception {
 
@@ -78,7 +79,7 @@ public final class OperationAbortedException extends Exception {
                 "Canceled.", null, kind -> OperationResult.of(state, OperationResult.abortSummary(kind, state)));
     }
 
-    /** Returns the result of the operation, provided that everything can be undone. */
+    /** Returns the result of the operation, assuming that the undo succeeds. */
     public OperationResult toResult(OperationKind kind) {
         return result.apply(kind);
     }

@@ -31,11 +31,11 @@ import org.jspecify.annotations.Nullable;
  * @param hook the hook to run while etcd is down
  * @param replacement the plan of a recovery that is past its point of no return
  * @param join the plan of a join
- * @param origin the cluster that the agent followed before a recovery switched it to a rebuilt one
+ * @param origin the cluster that the agent used before a recovery switched it to a rebuilt one
  * @param previous an unfinished operation that is restored if this one has no effect; only a recovery or a rebuild can
  *     start while another operation is unfinished
  * @param baseline the state before the stop, once it is recorded
- * @param holdDownReason why etcd was not started after the stop and stays down until an operator starts it
+ * @param holdDownReason why etcd is being kept stopped until an operator starts it
  * @param mismatch whether crash recovery found different members or older data than in the baseline
  */
 @Json
@@ -66,7 +66,7 @@ public record OperationCheckpoint(
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
     /**
-     * The state before the stop, which an undo restores and the verification compares against.
+     * The state before the stop. It is restored by an undo and used as the reference for the verification.
      *
      * @param unitDown whether etcd was neither running nor about to be restarted by systemd
      * @param members the IDs of all members, or empty if they were unknown
@@ -172,8 +172,8 @@ public record OperationCheckpoint(
     }
 
     /**
-     * Returns whether the member was held down or came back with different members or older data. Either pauses a
-     * rollout.
+     * Returns whether the member was kept stopped, or restarted with a different member list or older data. Both cases
+     * pause a rollout.
      */
     public boolean hasFailedVerification() {
         return mismatch || holdDownReason != null;

@@ -39,7 +39,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     private final Heartbeat heartbeat;
     private final long startNanos;
 
-    /** The time that the operation had taken in previous agent processes. */
+    /** The time that the operation spent in previous agent processes. */
     private final long previousElapsedMillis;
 
     private final CopyOnWriteArrayList<Consumer<OperationEvent>> listeners = new CopyOnWriteArrayList<>();
@@ -215,7 +215,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     }
 
     private void publish() {
-        // Log and audit first: if the agent dies before notifying the subscribers, they are notified after its restart.
+        // Log and audit first. If the agent crashes before notifying the subscribers, they are notified after it
+        // restarts.
         logState();
         publish(null);
     }

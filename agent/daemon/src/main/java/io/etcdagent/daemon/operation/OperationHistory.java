@@ -27,7 +27,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Persists the operations of this node and their idempotency keys, one file per operation. The history is only used to
+ * Persists the operations of this node and their idempotency keys, one file per operation. The history is used only to
  * list operations and to recognize retries after an agent restart. Crash recovery relies on the {@link OperationStore}.
  *
  * <p>Events are written by a separate thread, so that a slow disk delays neither the operation nor its subscribers.
@@ -201,7 +201,7 @@ public final class OperationHistory implements AutoCloseable {
                     OperationState.FAILED,
                     checkpoint.isRunning()
                             ? pending.notice()
-                            : Notice.of(label + " came back with different peers or older data.")
+                            : Notice.of(label + " restarted with different peers or older data.")
                                     .withNext(NextStep.diagnose()));
         }
         String interruption =

@@ -12,8 +12,8 @@ import org.jspecify.annotations.Nullable;
  * The outcome of an operation.
  *
  * @param gates the gates that failed, or all gates after a dry run
- * @param unfinished whether {@link CrashRecovery} has work left: a member that is not healthy, or a disruption record
- *     or checkpoint that could not be cleared
+ * @param unfinished whether {@link CrashRecovery} has work remaining: a member that is not healthy, or a disruption
+ *     record or checkpoint that could not be cleared
  * @param space the size of the database files before and after a successful defragmentation
  * @param skipped whether the operation had nothing to do
  */
@@ -55,8 +55,8 @@ public record OperationResult(
     }
 
     /**
-     * Returns a copy for an undone operation that leaves etcd down. A refusal becomes a failure, because it promises that
-     * nothing was changed.
+     * Returns a copy for an undone operation that leaves etcd down. A refusal becomes a failure, because a refusal
+     * implies that nothing was changed.
      *
      * @param explanation the sentence that follows the outcome in the summary
      */

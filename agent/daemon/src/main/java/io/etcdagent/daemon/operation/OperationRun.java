@@ -56,7 +56,7 @@ public final class OperationRun {
         void run() throws X;
     }
 
-    /** Removes what an operation has set up. */
+    /** Removes the resources that an operation created. */
     public interface CleanupAction {
         void run() throws UnitException, CoordinationException;
     }
@@ -120,7 +120,7 @@ public final class OperationRun {
             // The store already holds this operation, and a rebuild may still be undone.
             previous = checkpoint.previous();
             previousLoaded = true;
-            // An undo must remove the record of the interrupted attempt. Replacements handle that themselves.
+            // An undo must remove the record of the interrupted attempt. Replacements remove their own record.
             recordWriteAttempted = !checkpoint.kind().createsNewMember();
         }
     }
@@ -159,8 +159,8 @@ public final class OperationRun {
     }
 
     /**
-     * Publishes a line that a hook or etcd has written. Such a line requires the role {@code inspect}, so it must not
-     * be part of a message.
+     * Publishes a line that a hook or etcd has written. Reading this output requires the {@code inspect} role, so it
+     * must not be included in a message.
      *
      * @param source the name of the hook or program
      */
@@ -298,8 +298,8 @@ public final class OperationRun {
     }
 
     /**
-     * Like {@link #advance}, but fails if the checkpoint cannot be written. Use it for phases that a restarted agent
-     * must know about to resume safely.
+     * Like {@link #advance}, but fails if the checkpoint cannot be written. Use it for phases that must be persisted
+     * for the operation to resume safely after an agent restart.
      */
     public void advanceDurably(Phase phase, String message) throws OperationStoreException {
         store.write(checkpoint.withPhase(phase));
@@ -407,8 +407,8 @@ public final class OperationRun {
     }
 
     /**
-     * Returns whether an earlier operation holds the disruption record for a stop of the local member. The record of a
-     * reboot lock is ignored without its checkpoint, because crash recovery would remove it.
+     * Returns whether an earlier operation holds the disruption record for a stop of the local member. A reboot lock
+     * record that has no checkpoint is ignored, because crash recovery would remove it.
      */
     boolean isRecordHeldForStop() throws CoordinationException, OperationStoreException {
         Disruption held =
@@ -439,7 +439,7 @@ public final class OperationRun {
     }
 
     /**
-     * Switches to the member that replaces the old one, and updates the record so that other agents see which member is
+     * Switches to the member that replaces the old one, and updates the record to show other agents which member is
      * joining. If the update fails, the record still identifies this operation.
      */
     public void switchToMember(MemberId newMember) {
@@ -473,8 +473,8 @@ public final class OperationRun {
     }
 
     /**
-     * Returns whether neither an undo nor the rescue timer may start the member, because it was already down or
-     * stopped for maintenance when this operation started.
+     * Returns whether the member was already down or stopped for maintenance when this operation started. If so, it
+     * must not be started by an undo or by the rescue timer.
      */
     public boolean mustStayStopped() {
         return checkpoint.baselineOrNone().unitDown()
@@ -496,8 +496,8 @@ public final class OperationRun {
     // Completion
 
     /**
-     * Undoes an aborted operation, and leaves whatever cannot be undone now to {@link CrashRecovery}. Must be called
-     * before {@link SafeStop#releaseLock}, or the next lock holder would find a stale disruption record.
+     * Undoes an aborted operation, and defers any steps that fail to {@link CrashRecovery}. Must be called before
+     * {@link SafeStop#releaseLock}, or the next lock holder would find a stale disruption record.
      */
     public OperationResult undo(OperationAbortedException abort) {
         timerRenewal.disarmIfStarted();
@@ -519,8 +519,8 @@ public final class OperationRun {
     }
 
     /**
-     * Ends an operation that has already cleaned up after a failure. If the checkpoint cannot be written, it is
-     * resumed.
+     * Ends an operation that has already cleaned up after a failure. If the checkpoint cannot be written, the operation
+     * is resumed later.
      */
     public OperationResult fail(Notice notice) {
         checkpoint = checkpoint.withState(OperationState.FAILED);

@@ -25,7 +25,8 @@ public interface OperationStore {
     /**
      * Returns the checkpoint, or empty if none was ever written.
      *
-     * @throws OperationStoreException if it cannot be read or parsed; guessing its content could leave a member down
+     * @throws OperationStoreException if the checkpoint cannot be read or parsed; assuming a default could leave a
+     *     member down
      */
     Optional<OperationCheckpoint> read() throws OperationStoreException;
 
@@ -33,7 +34,8 @@ public interface OperationStore {
     void write(OperationCheckpoint checkpoint) throws OperationStoreException;
 
     /**
-     * Writes the checkpoint and only logs a failure, because a stopped etcd must be started even if the disk is full.
+     * Writes the checkpoint. A failure is logged and ignored, because a stopped etcd must be started even if the disk
+     * is full.
      */
     default void tryWrite(OperationCheckpoint checkpoint) {
         try {

@@ -199,7 +199,7 @@ public final class Operations implements AutoCloseable {
             tracked = accept(request, requestedBy, gateTimeout, key.orElse(null));
         }
         try {
-            // Save before responding and before the operation starts, but outside the lock: the disk may be slow.
+            // Save before responding and before the operation starts. The disk may be slow, so do not hold the lock.
             history.add(tracked.events(), tracked.key());
         } finally {
             schedule(tracked);
@@ -329,8 +329,8 @@ public final class Operations implements AutoCloseable {
     }
 
     /**
-     * Blocks during the first seconds after startup or a cleanup, until the agent knows its member and its pending
-     * work.
+     * Blocks for up to a few seconds after startup or a cleanup, until the local member and the pending work have been
+     * determined.
      */
     private void awaitReady() {
         try {
@@ -387,8 +387,8 @@ public final class Operations implements AutoCloseable {
     }
 
     /**
-     * Returns the gates that would refuse the request now. Returns none if the request would have to wait for the
-     * restart lock, because the gates may pass by then. Blocks while it observes the cluster.
+     * Returns the gates that would refuse the request now. Returns an empty list if the request would have to wait for
+     * the restart lock, because the gates may pass by then. Blocks while it observes the cluster.
      */
     public List<GateView> failedGates(OperationRequest request) {
         List<GateView> failedGates = procedures
@@ -429,7 +429,7 @@ public final class Operations implements AutoCloseable {
     /**
      * Acknowledges the problem that a running operation is waiting on.
      *
-     * @return false if the operation is not waiting for an acknowledgement
+     * @return false if the operation is not waiting for an acknowledgment
      */
     public boolean acknowledge(String id) throws RequestRefusedException {
         TrackedOperation tracked = get(id);
@@ -464,8 +464,8 @@ public final class Operations implements AutoCloseable {
     }
 
     /**
-     * Returns the running operation. An operation counts as finished as soon as its subscribers are notified, so that
-     * they can submit the next one.
+     * Returns the running operation. An operation is considered finished as soon as its subscribers are notified, so
+     * that they can submit the next one.
      */
     public synchronized Optional<OperationView> current() {
         return Optional.ofNullable(current)
@@ -568,8 +568,8 @@ public final class Operations implements AutoCloseable {
     }
 
     /**
-     * Returns false for a dry run, which changes nothing, so that its caller does not wait for a pass of crash
-     * recovery.
+     * Returns whether the request can change the pending work. A dry run cannot, so its caller does not have to wait
+     * for a crash recovery pass.
      */
     private static boolean canChangePendingWork(OperationRequest request) {
         OperationKind kind = request.kind();
@@ -702,7 +702,7 @@ public final class Operations implements AutoCloseable {
             nextPendingWorkLog = null;
             return;
         }
-        // The first pass usually runs before the member has responded, and the next one follows shortly.
+        // The first pass usually runs before the member has responded, and the second pass follows shortly.
         boolean startingUp = !hasCheckedPendingWork() && !(pending instanceof PendingWork.Maintenance);
         if (!startingUp && isDue(nextPendingWorkLog)) {
             nextPendingWorkLog = time.after(PENDING_WORK_LOG_INTERVAL);
@@ -713,8 +713,8 @@ public final class Operations implements AutoCloseable {
     // Shutdown
 
     /**
-     * Stops accepting requests, and cancels and undoes an uncommitted operation. A committed operation gets a few
-     * seconds to finish. If it does not, etcd is started unless it must stay down.
+     * Stops accepting requests, and cancels and undoes an uncommitted operation. A committed operation is given a few
+     * seconds to finish. If it does not finish in time, etcd is started unless it must stay down.
      */
     @Override
     public void close() {

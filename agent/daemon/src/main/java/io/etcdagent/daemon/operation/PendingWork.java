@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.protocol.Notice;
 import java.util.Optional;
 
-/** What remains to be done on this node while no operation is running. It determines which requests are accepted. */
+/** The work that is pending on this node while no operation is running. It determines which requests are accepted. */
 public sealed interface PendingWork {
 
     Notice notice();
@@ -22,8 +22,8 @@ public sealed interface PendingWork {
     }
 
     /**
-     * The local member has not responded since the agent started, which usually takes a second, or it was removed from
-     * the cluster. Only a change to its membership is accepted.
+     * The local member has not responded since the agent started, or it was removed from the cluster. The first
+     * response usually arrives within a second. Only a change to its membership is accepted.
      */
     record MemberUnknown(Notice notice) implements PendingWork {
         MemberUnknown() {
@@ -59,8 +59,8 @@ public sealed interface PendingWork {
     }
 
     /**
-     * The member is stopped for maintenance, holds the reboot lock, or is held down because starting it is unsafe. Only
-     * a start, a guarded stop or a change to its membership is accepted.
+     * The member is stopped for maintenance, holds the reboot lock, or is kept stopped because starting it is unsafe.
+     * Only a start, a guarded stop or a change to its membership is accepted.
      *
      * @param guarded whether systemd stops and starts etcd, so that the maintenance ends without a request
      */

@@ -6,14 +6,14 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * Everything that the engine needs to know about one kind of operation. Procedures outside this package are registered
- * through {@link Procedures}.
+ * Defines one kind of operation for the operation engine. Procedures outside this package are registered through
+ * {@link Procedures}.
  */
 public interface Procedure {
 
     OperationKind kind();
 
-    /** Returns the node that a new operation would work on, or empty if it has not been identified yet. */
+    /** Returns the node that a new operation would run on, or empty if it has not been identified yet. */
     Optional<LocalNode> localNode();
 
     /** Returns the soft gates that a request may override. */

@@ -88,7 +88,7 @@ public final class RequestRefusedException extends Exception {
         return Optional.ofNullable(conflict);
     }
 
-    /** Returns the failed gates, which is empty unless the reason is {@link Reason#GATE}. */
+    /** Returns the failed gates. The list is empty unless the reason is {@link Reason#GATE}. */
     public List<GateView> failedGates() {
         return failedGates;
     }

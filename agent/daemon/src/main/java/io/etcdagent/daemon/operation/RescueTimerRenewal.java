@@ -68,7 +68,7 @@ public final class RescueTimerRenewal {
         }
     }
 
-    /** Stops the renewal and tries to disarm the timer. A timer left armed only starts an already running etcd. */
+    /** Stops the renewal and tries to disarm the timer. A timer that stays armed is harmless while etcd is running. */
     public void disarm() {
         reset();
         try {

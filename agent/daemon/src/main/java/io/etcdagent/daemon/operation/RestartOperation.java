@@ -66,7 +66,7 @@ final class RestartOperation extends Operation {
         return findEarlyResult().orElseGet(() -> dryRun(gates));
     }
 
-    /** Returns the final result if a conditional restart has nothing to do or cannot be checked, and empty otherwise. */
+    /** Returns the final result if a conditional restart has nothing to do or cannot be checked, otherwise empty. */
     private Optional<OperationResult> findEarlyResult() {
         if (run.request().ifRequired()) {
             return skipUnlessPending();

@@ -4,12 +4,12 @@ import io.etcdagent.daemon.coordination.CoordinationException;
 import java.util.Optional;
 
 /**
- * A procedure that changes the member list. Past its point of no return it cannot be undone, so the engine resumes
- * it after a failure or an agent restart by passing the stored checkpoint to {@link #create}.
+ * A procedure that changes the member list. It cannot be undone after its point of no return, so the engine resumes it
+ * after a failure or an agent restart by passing the stored checkpoint to {@link #create}.
  */
 public interface ResumableProcedure extends Procedure {
 
-    /** Returns what an operation past its point of no return is waiting for, or empty if it can be resumed now. */
+    /** Returns the condition that blocks a committed operation, or empty if it can be resumed now. */
     Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint);
 
     /** Returns the node on which an interrupted operation is resumed. Its member may no longer exist. */

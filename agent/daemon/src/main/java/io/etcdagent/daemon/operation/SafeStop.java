@@ -28,8 +28,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The steps by which an operation stops the local member, in the order of the methods below. Every operation that takes
- * the restart lock uses them, so that none can bypass a gate.
+ * The steps for stopping the local member safely. The methods are declared in execution order. All operations that take
+ * the restart lock use these steps, so no operation can bypass a gate.
  *
  * <p>Every step up to {@link #recheckAndCommit} can be undone, and a failure leaves the member unchanged.
  */
@@ -117,7 +117,7 @@ public final class SafeStop {
 
             @Override
             public boolean isCanceled() {
-                // Called on every poll of the queue. Waiting counts as progress, however long it takes.
+                // Called on every poll of the queue. Record a heartbeat, so that a long wait is not treated as a stall.
                 run.events().recordHeartbeat();
                 return run.isCanceled();
             }
@@ -258,7 +258,7 @@ public final class SafeStop {
     }
 
     /**
-     * Arms the timer with which systemd starts etcd if the agent dies.
+     * Arms the systemd timer that starts etcd if the agent crashes.
      *
      * @param maxStopDelay how soon etcd must be stopped, so that the timer cannot elapse before the stop
      */
@@ -273,7 +273,9 @@ public final class SafeStop {
         }
     }
 
-    /** Disarms a rescue timer that a previous operation may have left armed, which would start the stopped member. */
+    /**
+     * Disarms a rescue timer that a previous operation may have left armed, so that it cannot start the stopped member.
+     */
     void disarmRescueTimer() throws OperationAbortedException {
         run.enterPhase(Phase.RESCUE_TIMER, "disarming the rescue timer so that etcd stays stopped");
         try {
@@ -319,7 +321,7 @@ public final class SafeStop {
         return deadline != null && deadline.isExpired();
     }
 
-    /** Verifies that the timer was not disarmed externally. It cannot have elapsed, see {@link #stopEtcd}. */
+    /** Verifies that the timer was not disarmed externally. It cannot have elapsed yet (see {@link #stopEtcd}). */
     private void requireRescueTimer() throws OperationAbortedException {
         try {
             rescueTimer().requireArmed();
@@ -335,8 +337,8 @@ public final class SafeStop {
      * at least four minutes before the timer elapses. If the agent freezes after that check, systemd's watchdog kills
      * it and its systemctl processes within those four minutes (WatchdogSec=, WatchdogSignal= and
      * KillMode=control-group in etcd-agent.service). If the whole machine was paused, the timer and the watchdog are
-     * due at the same time. Should the agent still stop etcd, it detects the expired deadline here and immediately arms
-     * the timer again.
+     * due at the same time. If the agent still stops etcd in that case, this method detects the expired deadline and
+     * immediately re-arms the timer.
      *
      * @return the failure, or empty if etcd stopped cleanly
      * @throws OperationAbortedException if the same invocation of etcd is still running

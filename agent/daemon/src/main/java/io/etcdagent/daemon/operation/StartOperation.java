@@ -13,8 +13,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reverts a {@link StopOperation}: starts etcd, verifies the member, and removes the disruption record. The preflight
- * is its only gate. It works without a quorum, because the quorum may depend on this member. It cannot be canceled,
- * because that would leave the member down.
+ * is its only gate. The operation works without a quorum, because the quorum may depend on this member. It cannot be
+ * canceled, because canceling would leave the member down.
  */
 final class StartOperation extends Operation {
 
@@ -57,7 +57,7 @@ final class StartOperation extends Operation {
 
     private GateView checkPreflight() {
         GateView gate = PreflightGate.checkStart(lifecycle.starter().runPreflight());
-        // A running etcd is only verified, so the outcome of its next start is irrelevant.
+        // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
         return !gate.passed() && isUnitActive() ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.") : gate;
     }
 

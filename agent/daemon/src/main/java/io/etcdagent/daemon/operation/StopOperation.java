@@ -8,8 +8,8 @@ import java.util.Optional;
 
 /**
  * Stops etcd and keeps it down until a {@link StartOperation}. Neither the rescue timer nor a restarted agent starts it
- * in the meantime. The restart lock is released, so requests to stop other members are refused by the disruption record
- * instead of being queued.
+ * in the meantime. The restart lock is released, so requests to stop other members are not queued. They are refused
+ * because of the disruption record.
  */
 final class StopOperation extends Operation {
 

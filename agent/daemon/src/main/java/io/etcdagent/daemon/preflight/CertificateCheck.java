@@ -29,8 +29,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Checks the member's TLS files. Established connections outlive their certificates, so a member with an invalid one
- * looks healthy until it restarts and cannot rejoin. Not thread-safe.
+ * Checks the member's TLS files. Established connections outlive their certificates, so a member with an invalid
+ * certificate appears healthy until it restarts and fails to rejoin. Not thread-safe.
  */
 final class CertificateCheck {
 
@@ -109,7 +109,7 @@ final class CertificateCheck {
                             + " lacks the extended key usage serverAuth, so the other members would reject it.",
                     RENEW_REMEDY));
         }
-        // With DNS discovery, the members verify the domain instead.
+        // With DNS discovery, the members verify the domain instead of the peer URL's host.
         if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
             return;
         }

@@ -32,8 +32,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Checks that etcd will find the local member's data. Without a WAL, etcd bootstraps: it creates an empty cluster with
- * the old cluster ID, or votes again as a member that has lost its log. Not thread-safe.
+ * Checks that etcd will find the local member's data. Without a WAL, etcd either bootstraps an empty cluster with the
+ * old cluster ID, or rejoins as a voter that has lost its log. Not thread-safe.
  */
 final class DataCheck {
 
@@ -49,8 +49,8 @@ final class DataCheck {
     /**
      * Creates the check without performing any I/O.
      *
-     * @param lastWalDirectory stores the last known WAL directory, the only way to locate the data of a stopped etcd
-     *     that is started by a wrapper
+     * @param lastWalDirectory stores the last known WAL directory. If a wrapper starts etcd, this is the only way to
+     *     locate the data while etcd is stopped
      * @param isHidden tests whether the agent's sandbox may be hiding a path
      */
     DataCheck(AtomicFile lastWalDirectory, Predicate<Path> isHidden) {
@@ -62,7 +62,7 @@ final class DataCheck {
         try {
             return inspect(nextStart, cluster);
         } catch (IOException e) {
-            // etcd runs as the same user and would exit with the same error. This must not block a recovery.
+            // etcd runs as the same user and would exit with the same error. The finding must not block a recovery.
             return List.of(new PreflightFinding(
                     Kind.NO_DATABASE,
                     "Cannot read etcd's data: " + e + ".",
@@ -85,7 +85,7 @@ final class DataCheck {
             return List.of(startBlocked(data, blockReason.get(), nextStart, cluster));
         }
         if (!nextStart.isComplete()) {
-            return checkBehindWrapper(nextStart, cluster, runningWal.orElse(configuredWal));
+            return checkWithWrapper(nextStart, cluster, runningWal.orElse(configuredWal));
         }
         if (!hasWal(configuredWal)) {
             return isAddedManually(nextStart.settings(), cluster)
@@ -134,7 +134,7 @@ final class DataCheck {
         return List.of(hasPeers ? new NextStep("To make this host a member again", "etcd-agentctl recover") : join);
     }
 
-    private List<PreflightFinding> checkBehindWrapper(NextStart nextStart, ClusterView cluster, Path expectedWal)
+    private List<PreflightFinding> checkWithWrapper(NextStart nextStart, ClusterView cluster, Path expectedWal)
             throws IOException {
         Optional<Path> lastKnownWal = lastWalDirectory.read().map(String::strip).map(Path::of);
         if (hasWal(expectedWal)) {
@@ -228,8 +228,8 @@ final class DataCheck {
     }
 
     /**
-     * Suggests a manual check, and how to replace the data if it is lost. A running etcd keeps deleted files open and
-     * serves them until it stops.
+     * Returns a manual check and the steps to replace the data if it is lost. A running etcd keeps deleted files open
+     * and serves their data until it stops.
      */
     private static List<NextStep> replaceSteps(String check, NextStart nextStart, ClusterView cluster) {
         boolean running = nextStart.runningSettings().isPresent();
@@ -310,7 +310,7 @@ final class DataCheck {
         }
     }
 
-    /** Returns whether the local data is known to be from another cluster than the given one. */
+    /** Returns whether the local data is known to belong to a cluster other than the given one. */
     static boolean belongsToOtherCluster(EtcdSettings settings, ClusterView cluster) {
         try {
             Optional<ClusterId> owner = new DataDirectory(

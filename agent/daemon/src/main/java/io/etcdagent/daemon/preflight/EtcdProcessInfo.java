@@ -12,7 +12,7 @@ import java.time.Instant;
  * The main process of etcd's unit, according to proc(5).
  *
  * @param startedAt the start time on the current wall clock, at most a few clock ticks late
- * @param executable a link that opens the running binary, even after that has been replaced or deleted
+ * @param executable a link that opens the running binary, even after the file has been replaced or deleted
  */
 public record EtcdProcessInfo(Instant startedAt, Path executable) {
 
@@ -28,8 +28,8 @@ public record EtcdProcessInfo(Instant startedAt, Path executable) {
     }
 
     /**
-     * Reads the information from procfs. {@link ProcessHandle} and systemctl are up to a second off, and configuration
-     * management often writes a file and starts etcd within that time.
+     * Reads the information from procfs. The start times from {@link ProcessHandle} and systemctl can be off by up to a
+     * second, and configuration management often writes a file and starts etcd within that time.
      *
      * @throws IOException if the process has exited or is not visible
      */

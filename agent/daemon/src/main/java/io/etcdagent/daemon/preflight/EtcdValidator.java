@@ -50,8 +50,8 @@ final class EtcdValidator {
     private static final Pattern FLAG = Pattern.compile("--?([^=]+)(=.*)?", Pattern.DOTALL);
     private static final Pattern LISTEN_URL = Pattern.compile("(https?://[^/]*):\\d+/?");
 
-    /** Settings that would make the validation look up peers, use the member's files or change the log format. */
-    private static final Set<String> REMOVED_SETTINGS =
+    /** Omitted because they would make etcd look up peers, use the member's files or change the log format. */
+    private static final Set<String> OMITTED_SETTINGS =
             Set.of("discovery-srv", "discovery-srv-name", "enable-log-rotation", "log-format", "log-output", "wal-dir");
 
     private final ResultCache<Optional<EtcdVersion>> versionCache = new ResultCache<>(Optional::isPresent);
@@ -121,7 +121,7 @@ final class EtcdValidator {
 
     private List<PreflightFinding> validateFile(NextStart nextStart, Path program, ConfigFile file) throws IOException {
         Map<String, String> overrides = overrides(nextStart.settings());
-        Set<String> replacedKeys = new HashSet<>(REMOVED_SETTINGS);
+        Set<String> replacedKeys = new HashSet<>(OMITTED_SETTINGS);
         replacedKeys.addAll(overrides.keySet());
         String overridesYaml = overrides.entrySet().stream()
                 .map(entry -> entry.getKey().equals("log-outputs")
@@ -220,8 +220,8 @@ final class EtcdValidator {
     }
 
     /**
-     * Keeps malformed URLs so that etcd rejects them. Replaces Unix sockets, because etcd would delete the member's
-     * socket.
+     * Replaces the port in each listen URL. Malformed URLs are kept so that etcd rejects them. Unix socket URLs are
+     * replaced, because etcd would delete the member's socket.
      */
     private static String rewritePorts(EtcdSettings settings, String name, String port) {
         String urls = settings.isSet(name) ? settings.get(name).orElseThrow().value() : "http://127.0.0.1:0";
@@ -247,8 +247,8 @@ final class EtcdValidator {
     }
 
     /**
-     * Overrides each setting in the form that the unit uses, so that etcd still rejects a flag that conflicts with its
-     * variable.
+     * Runs etcd with the overrides. Each override is passed as a flag or a variable to match the unit, so that etcd
+     * still rejects a flag that conflicts with its variable.
      */
     private Command.Result runWithOverrides(
             NextStart nextStart, Path program, Map<String, String> overrides, Map<String, String> unitVariables)
@@ -256,7 +256,7 @@ final class EtcdValidator {
         EtcdCommand command = nextStart.command();
         Map<String, String> variables = new HashMap<>(unitVariables);
         List<String> arguments = new ArrayList<>();
-        REMOVED_SETTINGS.forEach(name -> variables.remove(EtcdSettings.variable(name)));
+        OMITTED_SETTINGS.forEach(name -> variables.remove(EtcdSettings.variable(name)));
         overrides.forEach((name, value) -> {
             String variable = EtcdSettings.variable(name);
             boolean hasFlag = command.flags().containsKey(name);
@@ -271,7 +271,7 @@ final class EtcdValidator {
         for (String argument : command.argv().subList(1, command.argv().size())) {
             Matcher flag = FLAG.matcher(argument);
             boolean replaced = flag.matches()
-                    && (overrides.containsKey(flag.group(1)) || REMOVED_SETTINGS.contains(flag.group(1)));
+                    && (overrides.containsKey(flag.group(1)) || OMITTED_SETTINGS.contains(flag.group(1)));
             if (!replaced && (!skipValue || argument.startsWith("-"))) {
                 arguments.add(argument);
             }

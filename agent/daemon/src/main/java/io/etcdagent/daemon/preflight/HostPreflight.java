@@ -341,8 +341,7 @@ public final class HostPreflight implements Preflight {
         try {
             findings.addAll(validator.validate(nextStart, program, files));
         } catch (IOException e) {
-            // Settings that etcd rejects block only a restart, so a validation that cannot run must not block a start
-            // either.
+            // Invalid settings block restarts but not starts, so a failure to validate them has the same severity.
             findings.add(new PreflightFinding(
                     Kind.NOT_VALIDATED,
                     "Cannot validate etcd's settings: " + e.getMessage() + ".",

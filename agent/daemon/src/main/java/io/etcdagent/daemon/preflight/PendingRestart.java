@@ -10,7 +10,7 @@ import java.util.Optional;
  * The changes that etcd will pick up only when it restarts.
  *
  * @param reasons one clause for each change
- * @param error why some changes may have gone undetected, and how to fix that
+ * @param error the problem that may have prevented changes from being detected, with its remedy
  */
 public record PendingRestart(List<String> reasons, Optional<Notice> error) {
 
@@ -23,7 +23,7 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error) {
         return new PendingRestart(List.of(), Optional.of(error));
     }
 
-    /** Returns whether a change was detected. If not, an {@link #error} means that there may still be one. */
+    /** Returns whether a change was detected. If there is an {@link #error}, a change may have been missed. */
     public boolean isPending() {
         return !reasons.isEmpty();
     }

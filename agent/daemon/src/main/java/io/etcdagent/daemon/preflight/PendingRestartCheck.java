@@ -29,18 +29,18 @@ import java.util.stream.Stream;
  * Finds the changes to etcd's binary, settings and CA files since it started. Certificates and keys are ignored,
  * because etcd reloads them. Thread-safe.
  *
- * <p>The binary, the flags and the variables are compared with the running process. The process does not reveal the
- * content of other files, so the first check of an invocation saves their digests as a baseline. If a file was already
- * modified between the start and that check, its original content is unknown, and it is treated as changed.
+ * <p>The binary, the flags and the variables are compared with the running process. The original content of other files
+ * cannot be read from the process, so the first check of each invocation saves their digests as a baseline. If a file
+ * was already modified between the start and that check, its original content is unknown, and it is treated as changed.
  */
 public final class PendingRestartCheck {
 
-    /** The digest of an input whose content at the start is unknown. */
+    /** The digest of an input whose content at etcd's startup is unknown. */
     private static final String UNKNOWN_DIGEST = "";
 
     /**
-     * A timestamp further in the future was written before the clock was set back, so it cannot be compared with the
-     * start time.
+     * A timestamp further in the future than this was written before the clock was set back, so it cannot be compared
+     * with the start time.
      */
     private static final Duration MAX_TIMESTAMP_LEAD = Duration.ofSeconds(10);
 
@@ -117,7 +117,7 @@ public final class PendingRestartCheck {
         Map<String, String> digests =
                 new HashMap<>(baseline.invocationId().equals(invocationId) ? baseline.digests() : Map.of());
         if (nextStart.reloadNeeded()) {
-            // etcd may have started with the previous unit files, however old the current ones are.
+            // etcd may have started with the previous unit files, regardless of the age of the current ones.
             digests.putIfAbsent(unitInput(nextStart).name(), UNKNOWN_DIGEST);
         }
         for (StartupInput input : listInputs(nextStart)) {
@@ -156,14 +156,14 @@ public final class PendingRestartCheck {
             return Optional.empty();
         }
         Path program = nextStart.command().isEtcd() ? nextStart.program() : process.executablePath();
-        // Nothing is read while both paths refer to the same file.
+        // Files.mismatch does not read the content if both paths refer to the same file.
         boolean replaced = binaryCache.get(
                 List.of(ResultCache.fingerprint(process.executable()), ResultCache.fingerprint(program)),
                 () -> Files.mismatch(process.executable(), program) >= 0);
         return replaced ? Optional.of(program) : Optional.empty();
     }
 
-    /** Returns the settings of the running process, if those of the next start are known too. */
+    /** Returns the settings of the running process, or empty unless the settings of the next start are also known. */
     private static Optional<EtcdSettings> comparableSettings(NextStart nextStart) {
         return nextStart.runningSettings().filter(running -> nextStart.isComplete());
     }
@@ -177,9 +177,9 @@ public final class PendingRestartCheck {
     private static List<StartupInput> listInputs(NextStart nextStart) {
         List<StartupInput> inputs = new ArrayList<>(List.of(unitInput(nextStart)));
         if (comparableSettings(nextStart).isPresent()) {
-            // systemd and launchers add variables, so only etcd's own are compared with the process. The others have no
-            // origin, because a file that was merely touched, or whose settings were reverted, would be reported as
-            // changed.
+            // systemd and launchers add variables, so only ETCD_* variables are compared with the process. The
+            // remaining variables are tracked without their source files. Otherwise, a file that was only touched, or
+            // whose settings were reverted, would be reported as changed.
             List<String> otherVariables = nextStart.command().environment().entrySet().stream()
                     .filter(variable -> !variable.getKey().startsWith("ETCD_"))
                     .map(variable ->

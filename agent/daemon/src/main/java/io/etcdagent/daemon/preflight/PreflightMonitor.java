@@ -27,10 +27,10 @@ public final class PreflightMonitor implements AutoCloseable {
     /** At boot, etcd's disk may be mounted after this agent has started. */
     private static final Duration INITIAL_DELAY = Duration.ofSeconds(30);
 
-    /** A warning must clear soon after it has been fixed. */
+    /** A warning must clear soon after its cause has been fixed. */
     private static final Duration WARNING_CHECK_INTERVAL = Duration.ofSeconds(30);
 
-    /** A critical finding degrades the node, so it must clear promptly. */
+    /** A critical finding marks the node as degraded, so it must clear promptly once its cause is fixed. */
     private static final Duration CRITICAL_CHECK_INTERVAL = Duration.ofSeconds(2);
 
     /** Bounds the memory that requests use while a check hangs. */
@@ -46,7 +46,8 @@ public final class PreflightMonitor implements AutoCloseable {
     private volatile @Nullable CheckView pendingRestartCheck;
 
     /**
-     * The last invocation in which the member responded. Null before the first health check. Confined to its thread.
+     * The last invocation in which the member responded. Null before the first health check. Confined to the health
+     * check thread.
      */
     private @Nullable String servingInvocationId;
 
@@ -75,7 +76,8 @@ public final class PreflightMonitor implements AutoCloseable {
         if (skip) {
             return INITIAL_DELAY;
         }
-        // After a change, the preflight has to run etcd and may take longer than a request waits.
+        // Check for a pending restart first. After a change, the preflight runs etcd, which may exceed the caller's
+        // timeout.
         pendingRestartCheck = pendingRestart.get().toView();
         CheckView view = toView(preflight.get(), cluster.get());
         preflightCheck = view;
@@ -100,8 +102,8 @@ public final class PreflightMonitor implements AutoCloseable {
     }
 
     /**
-     * Requests a check once a new invocation of etcd responds. That clears a pending restart, and records the baseline
-     * before the files are likely to be touched. Must be called after each health check.
+     * Requests a check once a new invocation of etcd responds. The check clears any pending restart and records the
+     * baseline before the files are likely to be touched. Must be called after each health check.
      */
     public void onHealthCheck(ClusterView view, Optional<UnitState> unit) {
         Optional<String> invocationId = unit.flatMap(UnitState::invocationId)
@@ -114,7 +116,7 @@ public final class PreflightMonitor implements AutoCloseable {
         }
     }
 
-    /** Returns the health checks {@code preflight} and {@code restart-pending}, each once it has a result. */
+    /** Returns the {@code preflight} and {@code restart-pending} health checks, omitting any without a result. */
     public List<CheckView> latestChecks() {
         return Stream.concat(Stream.ofNullable(preflightCheck), Stream.ofNullable(pendingRestartCheck))
                 .toList();
@@ -122,7 +124,7 @@ public final class PreflightMonitor implements AutoCloseable {
 
     static CheckView toView(PreflightReport report, ClusterView cluster) {
         List<PreflightFinding> blockers = report.restartBlockers();
-        // A member that serves from deleted files looks healthy, but its acknowledged writes are not durable.
+        // A member that serves from deleted files appears healthy, but its acknowledged writes are not durable.
         boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
                 && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;

@@ -27,7 +27,7 @@ final class RemovedSettings {
     private static final Set<String> OFF_VALUES = Set.of("false", "f", "0", "0s", "off", "no");
 
     /** The settings that matter only to the v2 proxy or before a member has data. */
-    private static final Pattern WITHOUT_EFFECT = Pattern.compile("proxy-.*|discovery.*");
+    private static final Pattern IRRELEVANT_SETTINGS = Pattern.compile("proxy-.*|discovery.*");
 
     /** The only removed setting whose feature is on by default. */
     private static final String SHARED_BUFFER = "experimental-txn-mode-write-with-shared-buffer";
@@ -46,7 +46,7 @@ final class RemovedSettings {
             SHARED_BUFFER,
             "TxnModeWriteWithSharedBuffer");
 
-    /** The new names that are not simply the old ones without their prefix. */
+    /** Renamed settings whose new name is not simply the old name without the experimental prefix. */
     private static final Map<String, String> NEW_NAMES = Map.of(
             "debug", "log-level",
             "log-output", "log-outputs",
@@ -116,7 +116,7 @@ final class RemovedSettings {
 
     private static boolean hasEffect(EtcdSettings settings, String name) {
         return settings.isSet(name)
-                && !WITHOUT_EFFECT.matcher(name).matches()
+                && !IRRELEVANT_SETTINGS.matcher(name).matches()
                 && OFF_VALUES.contains(value(settings, name)) == name.equals(SHARED_BUFFER);
     }
 
@@ -126,20 +126,20 @@ final class RemovedSettings {
             return "Remove the setting.";
         } else if (featureGate != null) {
             return "Replace it by adding " + featureGate + "=" + settings.isEnabled(name) + " to "
-                    + spell("feature-gates") + ".";
+                    + describeSetting("feature-gates") + ".";
         } else if (NEW_NAMES.containsKey(name)) {
-            return "Replace it with " + spell(NEW_NAMES.get(name)) + ".";
+            return "Replace it with " + describeSetting(NEW_NAMES.get(name)) + ".";
         } else if (!name.startsWith(EXPERIMENTAL_PREFIX) || target.minor() == 6) {
             return "Move all clients to the v3 API, then remove the setting.";
         }
-        String newName = spell(name.substring(EXPERIMENTAL_PREFIX.length()));
+        String newName = describeSetting(name.substring(EXPERIMENTAL_PREFIX.length()));
         // Only etcd 3.6 accepts both spellings.
         return target.minor() == 7
                 ? "Replace it with " + newName + "."
                 : "Remove it, and set " + newName + " after the upgrade.";
     }
 
-    private static String spell(String name) {
+    private static String describeSetting(String name) {
         return name + " (" + EtcdSettings.variable(name) + ")";
     }
 }

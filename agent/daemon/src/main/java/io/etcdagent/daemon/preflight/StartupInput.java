@@ -15,9 +15,9 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Something that etcd or systemd reads only when etcd starts.
+ * An input that etcd or systemd reads only when etcd starts.
  *
- * @param name the subject of a message, and the key in the baseline
+ * @param name the name used in messages and as the key in the baseline
  * @param values the parsed content, for which comments and formatting are irrelevant
  * @param files the files whose entire content matters
  * @param origins the files from which {@code values} were parsed
@@ -36,7 +36,7 @@ record StartupInput(String name, List<String> values, List<Path> files, List<Pat
     }
 
     /**
-     * Returns a digest of the current content. A file that only root can read contributes its metadata instead.
+     * Returns a digest of the current content. For a file that only root can read, the metadata is hashed instead.
      *
      * @throws IOException if a file is missing or its metadata is not accessible
      */
@@ -74,7 +74,7 @@ record StartupInput(String name, List<String> values, List<Path> files, List<Pat
         return false;
     }
 
-    /** The path must exist, which rules out a cycle. */
+    /** Collects the symbolic links along a path. The path must exist, which rules out a cycle. */
     private static void addLinks(Path path, List<Path> links) throws IOException {
         for (Path prefix = path; prefix != null; prefix = prefix.getParent()) {
             if (Files.isSymbolicLink(prefix)) {

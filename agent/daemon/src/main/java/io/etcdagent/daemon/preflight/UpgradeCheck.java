@@ -35,7 +35,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Checks whether another version of etcd would start with this host's settings and data. That version is not installed
- * yet, so it cannot be run the way {@link EtcdValidator} does it. Thread-safe.
+ * yet, so {@link EtcdValidator} cannot run it. Thread-safe.
  */
 public final class UpgradeCheck {
 
@@ -124,7 +124,7 @@ public final class UpgradeCheck {
         if (next.configFile().isEmpty()) {
             return RemovedSettings.check(next.settings(), isFlag, target);
         }
-        // With a config file, etcd ignores its flags, but still parses them.
+        // With a config file, etcd ignores command-line flags but still parses them.
         EtcdSettings flags = EtcdSettings.of(
                 next.command().flags(), next.command().origin(), next.settings().workingDirectory());
         return Stream.concat(
@@ -188,9 +188,10 @@ public final class UpgradeCheck {
     }
 
     /**
-     * Up to etcd 3.5, the member list comes from the v2 store, so errors in the database file go unnoticed. A member's
-     * entry is rewritten when it starts, but only on the members that already run a fixed release. The upgrade to that
-     * release is therefore not enough.
+     * Compares the stored members with the live ones. Up to etcd 3.5, the member list comes from the v2 store, so
+     * errors in the database file go unnoticed. A member's entry is rewritten when it starts, but only on the members
+     * that already run a fixed release. Upgrading to that release is therefore not enough, and the members must be
+     * restarted again.
      */
     static List<GateView> compareMembers(List<StoredMember> stored, List<Member> live) {
         Map<String, StoredMember> remaining = new TreeMap<>();

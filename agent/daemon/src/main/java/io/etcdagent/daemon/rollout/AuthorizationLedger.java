@@ -11,11 +11,11 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * This host's durable record of the latest {@link Rollout.Authorization} that it has verified. It prevents replays,
- * because clients of etcd can restore any previous value of a rollout but cannot change this file.
+ * This host's durable record of the latest {@link Rollout.Authorization} that it has verified. It prevents replay
+ * attacks, because etcd clients can restore any previous value of a rollout but cannot change this file.
  *
- * <p>Serial numbers increase across all rollouts, so one entry supersedes all previous authorizations, and only a holder
- * of the cluster key can replace it. Thread-safe.
+ * <p>Serial numbers increase across all rollouts, so one entry supersedes all previous authorizations, and only a
+ * holder of the cluster key can replace it. Thread-safe.
  */
 public final class AuthorizationLedger {
 
@@ -62,7 +62,8 @@ public final class AuthorizationLedger {
      * An attempt to run a hook.
      *
      * @param serial the authorization that it used
-     * @param invocationId the invocation of etcd that was to be stopped. While it continues, the hook has not run
+     * @param invocationId the invocation of etcd that was to be stopped. If that invocation is still running, the hook
+     *     has not run
      */
     @Json
     public record HookRun(String hook, long serial, String invocationId, boolean succeeded) {}
@@ -81,7 +82,10 @@ public final class AuthorizationLedger {
         entry = file.read(Function.identity()).orElseGet(() -> new Entry(null, now.toEpochMilli(), true, false, null));
     }
 
-    /** Returns a serial number above all recorded ones. The clock orders it after those that this host has missed. */
+    /**
+     * Returns a serial number greater than any recorded one. It is based on the clock, so that it also exceeds serial
+     * numbers that this host has not seen.
+     */
     synchronized long nextSerial(Instant now) {
         return Math.max(now.toEpochMilli(), entry.serial() + 1);
     }
@@ -130,8 +134,8 @@ public final class AuthorizationLedger {
     }
 
     /**
-     * Durably records that the hook of the recorded rollout is about to run. A hook runs at most once per authorization,
-     * and never again in the same rollout after it has succeeded.
+     * Durably records that the hook of the recorded rollout is about to run. A hook runs at most once per
+     * authorization, and never again in the same rollout after it has succeeded.
      *
      * @param invocationId the current invocation of etcd
      */
@@ -150,8 +154,8 @@ public final class AuthorizationLedger {
     }
 
     /**
-     * Forgets a successful hook run that did not have the intended effect, so that the next authorization can rerun the
-     * hook.
+     * Marks the hook run as unsuccessful because it did not have the intended effect, so that the next authorization
+     * can rerun the hook.
      */
     synchronized void discardSuccess() {
         HookRun run = entry.hookRun();
@@ -166,7 +170,7 @@ public final class AuthorizationLedger {
         return run != null && !run.succeeded() && !entry.ended();
     }
 
-    /** Records the success of the claimed hook if the checkpoint of the latest local operation shows it. */
+    /** Marks the claimed hook as successful if the checkpoint of the latest local operation shows that it succeeded. */
     synchronized void recordResult(OperationCheckpoint checkpoint) {
         HookRun run = entry.hookRun();
         if (run != null
@@ -178,7 +182,7 @@ public final class AuthorizationLedger {
         }
     }
 
-    /** A failed write is repeated by the next call. */
+    /** Updates and saves the entry. A failed write is retried on the next call. */
     private void update(Entry updated) {
         if (!saved || !updated.equals(entry)) {
             entry = updated;

@@ -20,7 +20,7 @@ import java.util.Set;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
-/** The secret that the agents of a cluster share and etcd's clients do not have. It authenticates rollouts with a hook. */
+/** A secret shared by the agents of a cluster but not by etcd's clients. It authenticates rollouts that run a hook. */
 public final class ClusterKey {
 
     /** The location of the key on every host. */
@@ -28,13 +28,13 @@ public final class ClusterKey {
 
     private static final String ALGORITHM = "HmacSHA256";
 
-    /** Every reader of the prefix sees MACs, so a short key could be guessed offline. */
+    /** Any client that can read the prefix can read the MACs, so a short key could be brute-forced offline. */
     private static final int MIN_BYTES = 32;
 
     private static final int MAX_BYTES = 1024;
     private static final int ID_LENGTH = 16;
 
-    /** Excludes group access, because the group may be that of the observers. */
+    /** Excludes group access, because the group may include users with read-only access to the agent. */
     private static final Set<PosixFilePermission> ALLOWED_PERMISSIONS = PosixFilePermissions.fromString("rwx------");
 
     /** Provides the key. It is read on every use, so that installing or replacing it needs no agent restart. */
@@ -84,38 +84,38 @@ public final class ClusterKey {
         try {
             PosixFileAttributes attributes = Files.readAttributes(file, PosixFileAttributes.class);
             if (!attributes.isRegularFile() || attributes.size() > MAX_BYTES) {
-                throw needsNewKey(file + " is not a regular file of at most " + MAX_BYTES + " bytes.");
+                throw unusableKey(file + " is not a regular file of at most " + MAX_BYTES + " bytes.");
             }
             if (!ALLOWED_PERMISSIONS.containsAll(attributes.permissions())) {
-                throw needsNewKey(file + " is accessible to other users (mode "
+                throw unusableKey(file + " is accessible to other users (mode "
                         + PosixFilePermissions.toString(attributes.permissions()) + ") and must be replaced.");
             }
             try (InputStream input = Files.newInputStream(file)) {
                 String secret = new String(input.readNBytes(MAX_BYTES), StandardCharsets.ISO_8859_1).strip();
                 if (secret.length() < MIN_BYTES) {
-                    throw needsNewKey(file + " is shorter than " + MIN_BYTES + " bytes.");
+                    throw unusableKey(file + " is shorter than " + MIN_BYTES + " bytes.");
                 }
                 return new ClusterKey(secret);
             }
         } catch (NoSuchFileException e) {
-            throw needsNewKey("A rollout with a hook or a reboot requires " + file + ", which does not exist.");
+            throw unusableKey("A rollout with a hook or a reboot requires " + file + ", which does not exist.");
         } catch (AccessDeniedException e) {
             throw new UnusableKeyException(Notice.of("User " + agentUser() + " cannot read " + file + ".")
                     .withNext("To grant access, run as root", "chown " + agentUser() + " " + file));
         } catch (IOException e) {
-            throw needsNewKey("Cannot read " + file + ": " + e.getMessage() + ".");
+            throw unusableKey("Cannot read " + file + ": " + e.getMessage() + ".");
         }
     }
 
-    private static UnusableKeyException needsNewKey(String reason) {
+    private static UnusableKeyException unusableKey(String reason) {
         return new UnusableKeyException(Notice.of(reason)
                 .withNext("To create a key, run as root", "head -c 32 /dev/urandom | base64 | " + installCommand())
                 .withNext(copyStep()));
     }
 
     /**
-     * Returns the command that copies the local key to another host. The operator fills in the host, because a name read
-     * from etcd could direct the key to an attacker.
+     * Returns the command that copies the local key to another host. The operator fills in the host, because a name
+     * read from etcd could direct the key to an attacker.
      */
     static NextStep copyStep() {
         return new NextStep(
@@ -132,7 +132,7 @@ public final class ClusterKey {
         return System.getProperty("user.name", "etcd");
     }
 
-    /** Returns a public fingerprint, with which agents compare their keys. */
+    /** Returns a public fingerprint that agents use to compare their keys. */
     public String id() {
         return id;
     }

@@ -19,11 +19,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Starts a rolling defragmentation in a maintenance window if members have much space to reclaim. The rollout has the
- * same gates as one that an operator starts, so it requires a healthy cluster and no other rollout.
+ * Starts a rolling defragmentation in a maintenance window if members have enough reclaimable space. The rollout has
+ * the same gates as one that an operator starts, so it requires a healthy cluster and no other rollout.
  *
  * <p>All agents derive the same idempotency key from the time at which the window opened. The cluster therefore gets at
- * most one rollout per window, and one that an operator has aborted is not started again.
+ * most one rollout per window, and an aborted rollout is not restarted.
  */
 public final class DefragmentScheduler implements AutoCloseable {
 
@@ -86,7 +86,10 @@ public final class DefragmentScheduler implements AutoCloseable {
         }
     }
 
-    /** Returns the IDs of the voters whose database files would shrink by at least half, and by the minimum gain. */
+    /**
+     * Returns the IDs of the voters whose database files would shrink by at least half and by at least
+     * {@link #MIN_RECLAIMABLE_BYTES}.
+     */
     private static List<String> selectMembers(ClusterView view) {
         return view.statusByMember().entrySet().stream()
                 .filter(entry -> !entry.getKey().learner() && isWorthDefragmenting(entry.getValue()))

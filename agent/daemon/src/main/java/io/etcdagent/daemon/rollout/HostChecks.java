@@ -45,11 +45,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Asks every agent to check its own host before an upgrade. The planning agent writes a request to etcd, and each other
+ * Has every agent check its own host before an upgrade. The planning agent writes a request to etcd, and each other
  * agent writes its result.
  *
- * <p>Both are authenticated with the cluster key, because a result contains advice that operators follow. A result names
- * its member and the random ID of its request, so it cannot be replayed.
+ * <p>Requests and results are authenticated with the cluster key, because a result contains advice that operators
+ * follow. A result names its member and the random ID of its request, so it cannot be replayed.
  */
 public final class HostChecks {
 
@@ -57,7 +57,7 @@ public final class HostChecks {
     @Json
     public record SignedValue(String json, String mac) {}
 
-    /** Asks the agents whether their hosts are ready for an upgrade. */
+    /** A request to check whether each host is ready for an upgrade. */
     @Json
     public record CheckRequest(String id, String targetVersion, String hook) {}
 
@@ -70,12 +70,12 @@ public final class HostChecks {
 
     private static final Logger log = LoggerFactory.getLogger(HostChecks.class);
 
-    /** Longer than a check may take, and shorter than the time that clients allow for the request. */
+    /** Must be longer than the maximum duration of a check and shorter than the client's request timeout. */
     private static final Duration RESULT_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
 
-    /** Keeps a result within the size limit of a value. The remaining findings appear once these are fixed. */
+    /** Keeps a result within the size limit of a value. Further findings appear after the first ones are fixed. */
     private static final int MAX_FINDINGS = 30;
 
     private final SharedState etcd;
@@ -89,7 +89,9 @@ public final class HostChecks {
     private final UpgradeCheck upgradeCheck;
     private final Time time;
 
-    /** The requests that this agent has sent or handled. A replayed request must not make it read the WAL again. */
+    /**
+     * The requests that this agent has sent or handled. A replayed request must not trigger another read of the WAL.
+     */
     private final Set<String> handledRequests = ConcurrentHashMap.newKeySet();
 
     private final AtomicBoolean requestChanged = new AtomicBoolean();
@@ -185,11 +187,11 @@ public final class HostChecks {
         }
         return namesByFinding.entrySet().stream()
                 .sorted(Comparator.comparing(entry -> entry.getKey().name()))
-                .map(entry -> onHosts(entry.getKey(), entry.getValue()))
+                .map(entry -> withMemberNames(entry.getKey(), entry.getValue()))
                 .toList();
     }
 
-    private static GateView onHosts(GateView finding, List<String> names) {
+    private static GateView withMemberNames(GateView finding, List<String> names) {
         // The preflight's next steps apply only to the host that ran it.
         List<NextStep> steps = finding.next().stream()
                 .map(step -> finding.is(GateId.PREFLIGHT) && step.target() == null ? step.on(names) : step)
@@ -241,7 +243,7 @@ public final class HostChecks {
         return Gate.failed(gates).stream().limit(MAX_FINDINGS).toList();
     }
 
-    /** Writes a value that expires with this agent. */
+    /** Signs a value and writes it under this agent's lease. */
     private void write(String etcdKey, Record value, ClusterKey key) throws EtcdException {
         LeaseId lease = registry.lease()
                 .orElseThrow(() -> new EtcdException(EtcdException.Kind.NOT_FOUND, "this agent is not registered yet"));
@@ -251,8 +253,8 @@ public final class HostChecks {
     }
 
     /**
-     * Returns the value if it is authentic and has the given type. An unknown field could request another check or
-     * report another finding, so such a value is skipped, and the check of the host fails with a timeout.
+     * Returns the value if it is authentic and has the given type. A value with an unknown field is skipped, because
+     * the field could request another check or report another finding. The host check then times out.
      */
     private static <T extends Record> Optional<T> read(KeyValue entry, Class<T> type, ClusterKey key) {
         try {

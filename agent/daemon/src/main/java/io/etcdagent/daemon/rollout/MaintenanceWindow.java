@@ -23,7 +23,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * A weekly time window in which a rollout may stop members.
  *
- * @param text the window in the syntax of {@link #parse}, always with a time zone so that all hosts interpret it alike
+ * @param text the window in the syntax of {@link #parse}, always with a time zone so that all hosts interpret it the
+ *     same way
  * @param days the days on which the window opens
  * @param end the closing time, which falls on the next day unless it is later than {@code start}
  */

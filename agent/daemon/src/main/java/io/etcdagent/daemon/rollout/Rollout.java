@@ -63,7 +63,7 @@ public record Rollout(
     /**
      * An operator's permission to run the hook once on each member. See {@link RolloutAuthorizer}.
      *
-     * @param serial increases with every start and resumption in the cluster
+     * @param serial increases whenever a rollout in the cluster is started or resumed
      * @param mac the hexadecimal HMAC of the serial number and the rollout's parameters
      */
     @Json
@@ -122,7 +122,7 @@ public record Rollout(
         return view.kind().displayName() + " " + id();
     }
 
-    /** Returns the requester for the audit log. The name is marked as a claim, because it was read from etcd. */
+    /** Returns the requester for the audit log. The name is labeled "claimed" because it was read from etcd. */
     String claimedRequester() {
         return "rollout " + id() + " (claimed requester: " + view.requestedBy() + ")";
     }
@@ -158,7 +158,10 @@ public record Rollout(
                 .build();
     }
 
-    /** Returns the public view, with the members in their planned order and only the {@link RolloutSteps}. */
+    /**
+     * Returns the public view, with the members in their planned order and the next steps restricted to those in
+     * {@link RolloutSteps}.
+     */
     RolloutView view(Optional<MemberId> leader) {
         return RolloutSteps.sanitize(
                 view.toBuilder().members(sortMembers(view.members(), leader)).build());

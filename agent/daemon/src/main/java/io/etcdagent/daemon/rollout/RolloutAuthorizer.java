@@ -20,9 +20,9 @@ import java.util.stream.Stream;
  * Authorizes and verifies rollouts that run a hook. Hooks run as root, and any client of etcd may be able to write a
  * rollout.
  *
- * <p>The agent that receives the request to start or resume a rollout adds a serial number and a MAC over all of its
- * parameters. The progress is not authenticated. Each host checks it against its own {@link AuthorizationLedger}
- * instead, so a forged progress can prevent a hook but cannot repeat one.
+ * <p>The agent that receives the request to start or resume a rollout adds a serial number and a MAC over all of the
+ * rollout's parameters. Progress is not authenticated. Instead, each host checks it against its own
+ * {@link AuthorizationLedger}, so forged progress can prevent a hook from running but cannot make it run twice.
  */
 public final class RolloutAuthorizer {
 
@@ -44,7 +44,7 @@ public final class RolloutAuthorizer {
         return ledger;
     }
 
-    /** Authorizes a rollout that was built from an API request. Returns one without a hook unchanged. */
+    /** Authorizes a rollout that was built from an API request. A rollout without a hook is returned unchanged. */
     Rollout authorizeStart(Rollout rollout) throws RequestRefusedException {
         return rollout.hasHook() ? sign(rollout, requireKey(rollout, "started")) : rollout;
     }
@@ -71,8 +71,8 @@ public final class RolloutAuthorizer {
 
     /**
      * Records the current rollout of this cluster in the ledger. Anything other than the running, authorized rollout
-     * suspends the authorization. A writer could otherwise show the operator a substitute to abort, and then restore the
-     * original.
+     * suspends the authorization. Otherwise, an attacker could substitute a decoy rollout, let the operator abort it,
+     * and then restore the original.
      */
     void observe(Optional<Rollout> current) {
         Optional<Authorization> authorization = current.filter(Rollout::hasHook)
@@ -108,7 +108,7 @@ public final class RolloutAuthorizer {
         }
     }
 
-    /** Returns whether an operator started this rollout, and this host has seen neither its end nor a later one. */
+    /** Returns whether an operator started this rollout and the ledger does not record it as ended or superseded. */
     boolean isAuthentic(Rollout rollout) {
         return keySource
                 .find()
@@ -170,8 +170,8 @@ public final class RolloutAuthorizer {
     }
 
     /**
-     * Encodes everything that does not change during a rollout. Each field is prefixed with its length, so that different
-     * rollouts never have the same encoding. Agents of different versions must agree on it.
+     * Encodes everything that does not change during a rollout. Each field is prefixed with its length, so that
+     * different rollouts never have the same encoding. The encoding must be identical across agent versions.
      */
     private static String signedContent(Rollout rollout, long serial) {
         RolloutView view = rollout.view();

@@ -392,8 +392,8 @@ public final class RolloutPlanner {
     }
 
     /**
-     * Compares the local cluster key with those that the agents have registered. The registry is not authenticated, so this
-     * only detects mistakes early. Each agent verifies the rollout itself.
+     * Compares the local cluster key with those that the agents have registered. The registry is not authenticated, so
+     * this only detects mistakes early. Each agent verifies the rollout itself.
      */
     private GateView checkClusterKey(List<RolloutMemberView> members, GateView agentsPresent, Deadline deadline) {
         try {
@@ -454,7 +454,7 @@ public final class RolloutPlanner {
                         .withRemedy("Install the hook on every node. It must be executable and owned by root.");
     }
 
-    /** Used only for a dry run. A real start relies on the transaction in {@link RolloutStore#create}. */
+    /** Used only for a dry run. An actual start relies on the transaction in {@link RolloutStore#create}. */
     private GateView checkNoOtherRollout(LocalNode node) {
         try {
             Optional<Rollout> active = findActive(node);

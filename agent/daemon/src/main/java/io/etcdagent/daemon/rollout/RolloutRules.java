@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class RolloutRules {
 
-    /** Shorter than other lines, because the requester is embedded in the disruption record of each step. */
+    /** Lower than the general line limit, because the requester is embedded in the disruption record of each step. */
     private static final int MAX_REQUESTER_LENGTH = FieldRules.MAX_LINE_LENGTH - 200;
 
     private RolloutRules() {}
@@ -48,7 +48,7 @@ final class RolloutRules {
                 view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());
         require("failureBudget", FieldRules.isFailureBudget(view.failureBudget()));
         UpgradeView upgrade = view.upgrade();
-        // Only a rollout with a hook is authenticated.
+        // An upgrade must have a hook, because only rollouts with a hook are authenticated.
         require(
                 "upgrade",
                 view.kind() == RolloutKind.UPGRADE

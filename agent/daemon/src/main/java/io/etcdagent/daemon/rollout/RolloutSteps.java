@@ -10,8 +10,9 @@ import java.util.Objects;
 
 /**
  * The next steps that a stored rollout may suggest. Any client of etcd may have written the rollout, and operators run
- * the suggested commands. A stored step therefore only selects one of these steps and its hosts. Any other step is
- * replaced with a diagnosis, in which the agent on that host gives its own advice.
+ * the suggested commands. A stored step can therefore only select a step from this allowlist and name its target hosts.
+ * Any other step is replaced with {@code etcd-agentctl diagnose}, so that the advice comes from the agent on the target
+ * host.
  */
 final class RolloutSteps {
     static final NextStep ABORT = new NextStep("To abort the rollout", "etcd-agentctl rollout abort");

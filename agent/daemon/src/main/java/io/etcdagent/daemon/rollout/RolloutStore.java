@@ -120,7 +120,8 @@ public final class RolloutStore {
 
     /**
      * Returns the recent rollouts, latest first, skipping those that cannot be parsed. Unknown fields are omitted, so
-     * that the idempotency key of a newer agent's rollout still counts. The results must therefore not be written back.
+     * that idempotency keys in rollouts written by newer agents are still recognized. The results must therefore not be
+     * written back.
      */
     List<Rollout> history() throws CoordinationException {
         List<Rollout> rollouts = new ArrayList<>();
@@ -151,7 +152,7 @@ public final class RolloutStore {
 
     /**
      * Stores a new rollout and deletes the oldest ones, unless another rollout was started concurrently. The caller
-     * must have checked that the latest rollout has ended, which is a final state.
+     * must have checked that the latest rollout is in a terminal state.
      *
      * @param pointerRevision the result of {@link #pointerRevision}, read before that check
      * @return the stored rollout, or empty if another one was started first

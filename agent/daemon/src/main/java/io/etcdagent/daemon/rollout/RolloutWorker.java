@@ -117,8 +117,8 @@ final class RolloutWorker {
     }
 
     /**
-     * Updates the ledger, and cancels a hook operation that is no longer authorized. Does not rely on the local member's
-     * entry in the rollout, which a writer could change to prevent the cancellation.
+     * Updates the ledger, and cancels a hook operation that is no longer authorized. Does not rely on the local
+     * member's entry in the rollout, which an etcd client could change to prevent the cancellation.
      *
      * @param current the current rollout of this cluster
      */
@@ -172,7 +172,7 @@ final class RolloutWorker {
         } else if (localMember.isPresent() && localMember.get().state() == RolloutMemberState.RUNNING) {
             continueStep(rollout, localMember.get());
         } else if (nextMember.isEmpty() || !nextMember.equals(localMember) || !startStep(rollout, localMember.get())) {
-            // Only idle agents do housekeeping, so that it never delays a step.
+            // Only idle agents perform housekeeping, so that housekeeping never delays a step.
             Rollout updated = performHousekeeping(rollout, nextMember);
             if (!updated.equals(rollout)) {
                 write(updated);
@@ -269,7 +269,7 @@ final class RolloutWorker {
         if (!claimHook(rollout, localMember, invocationId.get())) {
             return true;
         }
-        // Reset before the write, so that the previous operation is not mistaken for that of this step.
+        // Reset before the write, so that the previous operation is not mistaken for this step's operation.
         operationId = null;
         RolloutMemberView started =
                 Rollout.withState(localMember, RolloutMemberState.RUNNING, Notice.of("Starting."), time.timestamp());
@@ -509,7 +509,7 @@ final class RolloutWorker {
         report(rollout, Rollout.withState(localMember, state, notice, time.timestamp()));
     }
 
-    /** Writes the state of the local member. A write that loses a race is repeated on the next poll. */
+    /** Writes the state of the local member. A conflicting write is retried on the next poll. */
     private void report(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         RolloutMemberView verified = rollout.targetVersion()
                 .filter(target -> localMember.state() == RolloutMemberState.SUCCEEDED)

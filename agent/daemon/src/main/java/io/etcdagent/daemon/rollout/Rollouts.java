@@ -33,8 +33,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The entry point for rollouts on this agent. A background thread reads the latest rollout on every change and every
- * few seconds, and advances it. Rollouts can be started, paused, resumed and aborted on any node, because that only
- * changes their state in etcd.
+ * few seconds, and advances it. Rollouts can be started, paused, resumed and aborted on any node, because these actions
+ * only change the state in etcd.
  */
 public final class Rollouts implements AutoCloseable {
 
@@ -168,7 +168,8 @@ public final class Rollouts implements AutoCloseable {
                 Optional<Rollout> written = updated.equals(rollout) ? Optional.of(rollout) : store.write(updated);
                 if (written.isPresent()) {
                     if (target != RolloutState.RUNNING) {
-                        // Do not wait for the next poll, because a writer could undo the change before it.
+                        // Do not wait for the next poll, because an etcd client could revert the change in the
+                        // meantime.
                         authorizer.observe(written);
                     }
                     return onChanged(written.get());
@@ -238,7 +239,7 @@ public final class Rollouts implements AutoCloseable {
         return latest().filter(Rollouts::isActive);
     }
 
-    /** Returns why the latest rollout cannot be parsed and is therefore ignored, or empty if it can. */
+    /** Returns the parse error that causes the latest rollout to be ignored, or empty if there is none. */
     public Optional<String> formatError() {
         return Optional.ofNullable(formatError);
     }
@@ -322,7 +323,8 @@ public final class Rollouts implements AutoCloseable {
         local.ifPresent(localNode -> hostChecks.respond(localNode.member()));
         try {
             Optional<Rollout> rollout = store.currentCached();
-            // Use the cached value only if the rollout is idle. A stale value would also suspend a valid authorization.
+            // Use the cached value only if the rollout is idle. Also bypass the cache while an authorization is valid,
+            // because a stale value would suspend it.
             if ((rollout.isPresent() && !rollout.get().view().isIdle())
                     || !authorizer.ledger().isSuspended()) {
                 rollout = store.current();

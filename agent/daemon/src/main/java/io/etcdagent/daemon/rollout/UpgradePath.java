@@ -19,13 +19,13 @@ final class UpgradePath {
     /**
      * The rules for upgrading to one minor version from the previous one.
      *
-     * @param minSource the release that every member must be running, at a minimum, before the upgrade
+     * @param minSource the minimum release that every member must be running before the upgrade
      * @param minTarget the first release without a known defect that corrupts data
      * @param notes the precautions that the agent cannot enforce
      */
     private record Step(EtcdVersion minSource, EtcdVersion minTarget, List<String> notes) {}
 
-    /** The sources are etcd's upgrade guides, https://etcd.io/docs/latest/upgrades/, and the issues named below. */
+    /** Based on etcd's upgrade guides (https://etcd.io/docs/latest/upgrades/) and the issues cited below. */
     private static final List<Step> STEPS = List.of(
             // 3.5.0 to 3.5.2 can lose writes in a crash (etcd-io/etcd#13766). 3.5 logs only the hash of a new password,
             // which 3.4 ignores (etcd-io/etcd#11943).
@@ -34,8 +34,9 @@ final class UpgradePath {
                     new EtcdVersion(3, 5, 3),
                     List.of(
                             "Do not add etcd users or change their passwords until all members are upgraded. Members that run etcd 3.4 would store an empty password.")),
-            // The member list in the database file can have promoted learners (etcd-io/etcd#19557) and removed members
-            // (etcd-io/etcd#20967). etcd 3.5.26 and later repair it, and the guide requires 3.5.32.
+            // The member list in the database file can still show promoted members as learners (etcd-io/etcd#19557) and
+            // contain removed members (etcd-io/etcd#20967). etcd 3.5.26 and later repair it, and the guide requires
+            // 3.5.32.
             new Step(new EtcdVersion(3, 5, 32), new EtcdVersion(3, 6, 0), List.of()),
             new Step(new EtcdVersion(3, 6, 11), new EtcdVersion(3, 7, 0), List.of()));
 
@@ -64,7 +65,7 @@ final class UpgradePath {
                 .orElse(target);
     }
 
-    /** Returns what the operator must know before upgrading from {@code oldest}. */
+    /** Returns the warnings to show before an upgrade from {@code oldest}. */
     static List<String> notes(EtcdVersion oldest, EtcdVersion target) {
         if (!oldest.isOlderThan(target.withoutPatch())) {
             return List.of();

@@ -111,11 +111,15 @@ public final class UpgradeSteps {
                                 .withDetails(findings)));
     }
 
-    /** The backup runs on its own thread, because it can take longer than the watchdog allows. */
+    /**
+     * Starts or polls the backup. The backup runs on its own thread, because it can take longer than the watchdog
+     * allows.
+     */
     private Rollout advanceBackup(Rollout rollout, RolloutMemberView localMember) {
         Wait wait = backupWait;
         BackupTask task = backups.view().task();
-        // A later backup request from an operator replaces the task, so its result cannot be used for this backup.
+        // A later backup request from an operator replaces the task, and the new task's result cannot be used for this
+        // backup.
         if (wait == null
                 || !isCurrent(wait, rollout)
                 || task == null

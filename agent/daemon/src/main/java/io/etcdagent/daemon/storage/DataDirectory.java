@@ -32,8 +32,8 @@ import org.slf4j.LoggerFactory;
  * new data is moved into place. Only renames are used, and only within the data directory and the WAL directory, so
  * either may be a mount point. Old data is never deleted.
  *
- * <p>Invariant: whenever this class has left the data missing or incomplete, a <em>start inhibitor</em> makes etcd exit
- * instead of bootstrapping a new cluster. The inhibitor is a directory named {@code .touch}. Before etcd reads or
+ * <p>Invariant: whenever the data is missing or incomplete because of this class, a <em>start inhibitor</em> makes etcd
+ * exit instead of bootstrapping a new cluster. The inhibitor is a directory named {@code .touch}. Before etcd reads or
  * creates any data, it tests its write access by creating a file with that name (IsDirWriteable in
  * client/pkg/fileutil), and exits if that fails. This works for every user and unit, survives a reboot, and needs no
  * change to etcd's settings.
@@ -136,7 +136,7 @@ public final class DataDirectory {
     /**
      * Checks that the data can be moved aside and replaced. Changes nothing.
      *
-     * @throws IOException if it cannot; the message includes the remedy
+     * @throws IOException if the data cannot be replaced. The message includes the remedy
      */
     public void checkReplaceable() throws IOException {
         if (Files.isSymbolicLink(member()) || (exists(member()) && isMountPoint(member().toRealPath(), mounts))) {
@@ -210,12 +210,12 @@ public final class DataDirectory {
             }
             return;
         }
-        // The inhibitor must appear together with its owner.
+        // Use a rename, so that the inhibitor and its owner file are created atomically.
         Path temporary = directory.resolve(INHIBITOR + ".new");
         deleteRecursively(temporary);
         createDirectory(temporary);
         new AtomicFile(temporary.resolve(owner)).write(reason + "\n");
-        // etcd leaves its test file behind if it is killed at the wrong moment.
+        // etcd leaves its test file behind if it is killed during the write test.
         Files.deleteIfExists(inhibitor);
         rename(temporary, inhibitor);
     }
@@ -234,7 +234,7 @@ public final class DataDirectory {
         return exists(inhibitorPath().resolve(owner));
     }
 
-    /** Returns why etcd is prevented from starting, or empty if there is no start inhibitor. */
+    /** Returns the reason that etcd is blocked from starting, or empty if there is no start inhibitor. */
     public Optional<String> startBlockReason() throws IOException {
         if (!Files.isDirectory(inhibitorPath())) {
             return Optional.empty();
@@ -255,9 +255,9 @@ public final class DataDirectory {
     // ---- moving data aside ----
 
     /**
-     * Moves the data aside, or completes that after a crash. The caller must have stopped etcd and blocked its start.
-     * {@code member} becomes {@code member.SUFFIX}, and the files of a separate WAL go into a subdirectory named
-     * SUFFIX. If that name is taken, a number is appended.
+     * Moves the data aside, or resumes a move that was interrupted by a crash. The caller must have stopped etcd and
+     * blocked its start. {@code member} becomes {@code member.SUFFIX}, and the files of a separate WAL go into a
+     * subdirectory named SUFFIX. If that name is taken, a number is appended.
      */
     public void moveAside(String suffix) throws IOException {
         if (!Files.isDirectory(inhibitorPath())) {
@@ -338,7 +338,7 @@ public final class DataDirectory {
     }
 
     /**
-     * Returns whether {@link #installStaged} has moved the old data aside. False again after {@link #deleteStaging}.
+     * Returns whether {@link #installStaged} has moved the old data aside. Returns false after {@link #deleteStaging}.
      */
     public boolean isOldDataMoved() {
         return exists(staging().directory.resolve(OLD_DATA_MOVED));
@@ -350,8 +350,8 @@ public final class DataDirectory {
     }
 
     /**
-     * Replaces the member's data with the staged data and removes the start inhibitor, or completes that after a crash.
-     * The caller must have stopped etcd and blocked its start.
+     * Replaces the member's data with the staged data and removes the start inhibitor. Can be called again to resume
+     * after a crash. The caller must have stopped etcd and blocked its start.
      *
      * @param suffix the suffix for the old data, see {@link #moveAside}
      */
@@ -360,7 +360,7 @@ public final class DataDirectory {
             throw new IOException("there is no staged data in " + staging().directory);
         }
         DataDirectory staging = staging();
-        // The database is installed before a separate WAL, so until then everything in place is old.
+        // The database is installed before a separate WAL. While it is still staged, all existing data is old.
         if (exists(staging.member())) {
             moveAside(suffix);
             new AtomicFile(staging.directory.resolve(OLD_DATA_MOVED)).write("");

@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Detects that etcd's data directory was replaced while the agent is running. systemd mounts the {@code
+ * Detects that etcd's data directory was replaced while the agent was running. systemd mounts the {@code
  * ReadWritePaths=} of a service at startup (systemd.exec(5)). Those mounts refer to the old directory, so the agent
  * cannot write to the new one until it restarts.
  */

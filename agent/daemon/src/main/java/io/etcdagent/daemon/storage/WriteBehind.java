@@ -9,17 +9,18 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes a large file and syncs it in small steps on another thread, so that the disk works while the next data arrives.
- * A single sync at the end would add to the duration, and would delay etcd's WAL syncs on the same disk for seconds.
- * At most two steps are dirty in the page cache at any time. Not thread-safe.
+ * Writes a large file and syncs it in chunks on a background thread, so that disk I/O overlaps with receiving data. A
+ * single sync at the end would increase the total time and delay etcd's WAL syncs on the same disk by several seconds.
+ * At most two chunks are dirty in the page cache at any time. Not thread-safe.
  */
 public final class WriteBehind {
 
+    /** The chunk size. */
     static final long STEP_BYTES = 16L << 20;
 
     private static final Duration SYNC_TIMEOUT = Duration.ofMinutes(10);
 
-    /** Writes the data of the file to disk. */
+    /** Flushes the file's data to disk. */
     @FunctionalInterface
     public interface Sync {
         void run() throws IOException;
@@ -32,7 +33,9 @@ public final class WriteBehind {
     private long unsyncedBytes;
     private Time.@Nullable Worker worker;
 
-    /** Linux reports a write error to only one sync, so a later one may succeed although data was lost. */
+    /**
+     * Retained because Linux reports a write error only once, so a later sync may succeed even though data was lost.
+     */
     private volatile @Nullable IOException syncError;
 
     public WriteBehind(WritableByteChannel channel, Sync sync, Time time) {
@@ -41,7 +44,7 @@ public final class WriteBehind {
         this.time = time;
     }
 
-    /** Writes the whole buffer. Blocks if the disk is more than one step behind. */
+    /** Writes the whole buffer. Blocks if the disk is more than one chunk behind. */
     public void write(ByteBuffer buffer) throws IOException {
         while (buffer.hasRemaining()) {
             unsyncedBytes += channel.write(buffer);
@@ -54,7 +57,7 @@ public final class WriteBehind {
     }
 
     /**
-     * Returns once all data is on disk.
+     * Blocks until all data is on disk.
      *
      * @throws IOException if any sync has failed
      */

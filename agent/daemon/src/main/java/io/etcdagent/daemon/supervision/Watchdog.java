@@ -36,8 +36,8 @@ public final class Watchdog implements AutoCloseable {
     private static final int MAX_STACK_FRAMES = 12;
 
     /**
-     * The time without progress after which a thread counts as stuck. The longest step is stopping etcd (90 s) and, if
-     * that fails, starting it again. All other calls to systemd and etcd time out within seconds.
+     * The time without progress after which a thread is considered stuck. The longest step is stopping etcd (90 s) and,
+     * if that fails, starting it again. All other calls to systemd and etcd time out within seconds.
      */
     public static final Duration STALL_TIMEOUT = Duration.ofSeconds(200);
 
@@ -97,7 +97,7 @@ public final class Watchdog implements AutoCloseable {
         loop.start();
     }
 
-    /** Notifies systemd that the agent is stopping, after which it expects no more keep-alives. */
+    /** Notifies systemd that the agent is stopping, after which systemd expects no more keep-alives. */
     @Override
     public void close() {
         loop.close();

@@ -8,7 +8,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Runs a task repeatedly on a dedicated thread.
  *
- * <p>A runtime exception is logged and does not stop the loop, because other components depend on it.
+ * <p>A runtime exception is logged and does not stop the loop, because other components depend on the loop.
  */
 public final class Loop implements AutoCloseable {
 

@@ -7,7 +7,7 @@ import java.util.function.Predicate;
 
 /**
  * Repeats a probe until it succeeds or a deadline passes. The probe runs at least once. If the deadline passes during a
- * sleep, it runs once more. Immutable.
+ * sleep, the probe runs once more. Immutable.
  */
 public final class Poller {
 

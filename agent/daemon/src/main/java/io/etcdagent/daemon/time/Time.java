@@ -6,7 +6,8 @@ import java.time.temporal.ChronoUnit;
 import java.util.UUID;
 
 /**
- * Abstracts clocks, threads, waiting and random IDs. Code that uses only this interface can run in a deterministic simulation.
+ * Abstracts clocks, threads, waiting and random IDs. Code that uses only this interface can run in a deterministic
+ * simulation.
  *
  * <p>Never wait while holding a lock that another thread may need, unless it is a {@link Mutex}.
  */

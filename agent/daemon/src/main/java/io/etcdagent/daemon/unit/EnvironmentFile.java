@@ -73,8 +73,9 @@ public final class EnvironmentFile {
     }
 
     /**
-     * Returns the file's variables for the environment of a less privileged child process, under names that have no
-     * effect on it. Returns nothing if the file is unreadable, or if a user other than root could replace it.
+     * Returns the file's variables for passing to a less privileged child process. The names are prefixed so that they
+     * do not affect the child. Returns an empty map if the file is unreadable, or if a user other than root could
+     * replace it.
      */
     public static Map<String, String> export(Path file) {
         try {

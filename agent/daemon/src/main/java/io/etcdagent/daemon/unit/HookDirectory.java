@@ -35,7 +35,7 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
         }
         Path file = directory.resolve(name);
         try {
-            // Whoever can write to the parent can replace the directory.
+            // Check the parent too, because write access to it allows replacing the directory.
             for (Path path : List.of(directory.resolveSibling(""), directory, file)) {
                 Optional<String> permissionError = checkPermissions(path, allowedOwners);
                 if (permissionError.isPresent()) {
@@ -55,9 +55,9 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
         }
     }
 
-    /** Returns why users other than the given ones may be able to modify the path, or empty if they cannot. */
+    /** Returns an error message if users other than the allowed owners may be able to modify the path. */
     static Optional<String> checkPermissions(Path path, Set<Integer> allowedOwners) throws IOException {
-        // The permissions of the target's parent directories are not checked.
+        // Reject symbolic links, because the permissions of the target's parent directories are not checked.
         if (Files.isSymbolicLink(path)) {
             return Optional.of(path + " is a symbolic link. Replace it with "
                     + (Files.isDirectory(path) ? "a directory" : "a regular file"));

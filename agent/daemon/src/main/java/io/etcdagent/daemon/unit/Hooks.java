@@ -34,9 +34,10 @@ public interface Hooks {
     }
 
     /**
-     * The result of a hook. An unknown result counts as a failure.
+     * The result of a hook. An unknown result is treated as a failure.
      *
-     * @param message for example {@code exit status 3}; a failure also says where to find the full output
+     * @param message for example {@code exit status 3}; for a failure, it includes the command that shows the full
+     *     output
      */
     record HookResult(boolean succeeded, String message) {}
 
@@ -49,7 +50,7 @@ public interface Hooks {
     }
 
     /**
-     * Sets the argument of the hooks that are started from now on.
+     * Sets the argument passed to subsequently started hooks.
      *
      * @param version the etcd release to install, or empty for no argument
      */

@@ -9,19 +9,19 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * A line of etcd's log, with etcd's own words separated from the keys, user names and other request content that it
- * quotes. Patterns must be matched against {@code message}, never against {@code text}.
+ * A line of etcd's log, with the log message separated from client-supplied content such as keys and user names.
+ * Patterns must be matched against {@code message}, never against {@code text}.
  *
- * <p>The zap logger escapes newlines, so a client cannot forge one of its lines. The text logger of etcd 3.3 and 3.4
- * (capnslog) does not, so even a message is no proof.
+ * <p>The zap logger escapes newlines, so a client cannot forge a log line. The text logger of etcd 3.3 and 3.4
+ * (capnslog) does not escape them, so even {@code message} may be forged on those versions.
  *
  * @param text the whole line
- * @param message the message and the error, without the header and with every quoted string emptied
- * @param fatal whether the log level says that etcd exits
+ * @param message the message and the error, without the header or the contents of quoted strings
+ * @param fatal whether the log level is one at which etcd exits
  */
 public record LogLine(String text, String message, boolean fatal) {
 
-    /** Bounds the time that a pattern can take. A longer message keeps its beginning and its end. */
+    /** Bounds the cost of pattern matching. Longer messages are truncated in the middle. */
     public static final int MAX_MESSAGE_LENGTH = 2048;
 
     private static final Pattern ZAP_RECORD = Pattern.compile("\\{\"level\":\"|\\d{4}-\\S+\\t[a-z]+\\t");
@@ -32,20 +32,20 @@ public record LogLine(String text, String message, boolean fatal) {
 
     private static final Set<String> FATAL_LEVELS = Set.of("fatal", "panic", "C");
 
-    /** The zap fields that describe an event. The others may hold request content. */
+    /** The zap fields that describe an event. Other fields may contain client-supplied content. */
     private static final Set<String> MESSAGE_FIELDS = Set.of("msg", "error", "alarm");
 
     /** The content of a JSON or Go string literal. */
     private static final String STRING_CONTENT = "(?:[^\"\\\\]++|\\\\.)*+";
 
-    /** Matches a bracket, a field with a string value, or any other string, so that no match starts inside a string. */
+    /** Matches a brace, a field with a string value, or any other string, so that no match starts inside a string. */
     private static final Pattern JSON_TOKEN = Pattern.compile(
             "[{}]|\"(" + STRING_CONTENT + ")(?:\": ?\"(" + STRING_CONTENT + "))?(?:\"|\\\\?$)", Pattern.DOTALL);
 
     private static final Pattern ESCAPE = Pattern.compile("\\\\([\"\\\\])");
     private static final Pattern QUOTED = Pattern.compile("\"" + STRING_CONTENT + "(?:\"|\\\\?$)", Pattern.DOTALL);
 
-    /** The text logger quotes the reason for a rejected connection, although it is etcd's own. */
+    /** Captures the reason for a rejected connection, which the text logger quotes even though etcd generates it. */
     private static final Pattern REJECTED_CONNECTION =
             Pattern.compile("rejected connection from \"[^\"]*\" \\(error \"(" + STRING_CONTENT + ")\"");
 
@@ -107,9 +107,9 @@ public record LogLine(String text, String message, boolean fatal) {
     }
 
     /**
-     * Drops the continuations of the zap records that journald has split (LineMax= in journald.conf). A client can choose
-     * their entire text. They are recognized from the record's closing brace, because its first part may not have been
-     * read.
+     * Drops the continuation lines of zap records that journald has split (LineMax= in journald.conf), because a client
+     * can control their entire text. The scan runs backward from a record's closing brace, because the start of the
+     * record may be missing from the input.
      */
     public static List<String> dropContinuations(List<String> lines) {
         if (lines.stream().noneMatch(line -> ZAP_RECORD.matcher(line).lookingAt())) {

@@ -7,7 +7,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 
-/** Runs etcd and its tools as child processes. The simulation overrides both methods. */
+/** Runs etcd and its tools as child processes. Simulation tests override both methods. */
 public class ProcessLauncher {
 
     /** Runs a command to completion, like {@link Command#run}. */

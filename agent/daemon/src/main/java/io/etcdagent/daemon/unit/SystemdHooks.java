@@ -170,8 +170,8 @@ public final class SystemdHooks implements Hooks {
     /**
      * {@inheritDoc}
      *
-     * <p>This also finds a hook that was started manually; the agent then just waits for it. A failed hook is not
-     * returned, because systemd has already killed its processes.
+     * <p>This also finds a hook that was started manually; in that case, the agent waits for it to finish. A failed
+     * hook is not returned, because systemd has already killed its processes.
      */
     @Override
     public Optional<RunningHook> findRunning(String name) throws UnitException {

@@ -142,7 +142,7 @@ public final class SystemdUnit implements EtcdUnit {
         return ServiceProperties.read(systemctl, unit, List.of("Job")).hasJob();
     }
 
-    /** {@inheritDoc} Looks for the link that {@code systemctl enable} creates. */
+    /** {@inheritDoc} Checks for the symbolic link that {@code systemctl enable} creates. */
     @Override
     public boolean isGuarded() {
         return Files.isSymbolicLink(
@@ -170,7 +170,7 @@ public final class SystemdUnit implements EtcdUnit {
         }
     }
 
-    /** Returns empty if systemd has unloaded the inactive unit and lost the timestamp. */
+    /** Returns the time of the last state change, or empty if systemd has unloaded the inactive unit. */
     private static Optional<Instant> stateChangeTime(ServiceProperties properties) throws UnitException {
         String time = properties.get("StateChangeTimestamp");
         try {
@@ -199,8 +199,8 @@ public final class SystemdUnit implements EtcdUnit {
     /**
      * {@inheritDoc}
      *
-     * <p>Success is determined by the resulting state. {@code systemctl stop} can fail although the unit is down, and
-     * succeed although a process remains.
+     * <p>Success is determined by the resulting state. {@code systemctl stop} can fail even though the unit has
+     * stopped, or succeed even though a process remains.
      */
     @Override
     public void stop(Duration timeout) throws UnitException {
@@ -230,7 +230,7 @@ public final class SystemdUnit implements EtcdUnit {
         }
     }
 
-    /** Errors are only logged, because the start may succeed anyway. */
+    /** Resets the unit if it has failed. Errors are logged and ignored, because the start may succeed anyway. */
     private void resetIfFailed() {
         try {
             if (state().activeState() == ActiveState.FAILED) {
@@ -281,7 +281,7 @@ public final class SystemdUnit implements EtcdUnit {
 
     /**
      * Returns the service's output since the last line that matches the pattern, or an empty list if there is no such
-     * line (as with Type=simple).
+     * line.
      */
     private List<String> linesSinceLastStart(List<String> tail, Pattern startPattern) {
         int from = tail.size();

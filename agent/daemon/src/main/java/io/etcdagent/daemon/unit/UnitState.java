@@ -47,7 +47,7 @@ public record UnitState(
                 + (showResult ? " (Result: " + result + ")" : "");
     }
 
-    /** Returns a sentence without a final period, such as {@code etcd.service has failed (Result: signal)}. */
+    /** Returns a sentence without a trailing period, such as {@code etcd.service has failed (Result: signal)}. */
     public String describe(String subject) {
         return subject + (activeState == ActiveState.FAILED ? " has " : " is ") + describe();
     }
@@ -57,8 +57,8 @@ public record UnitState(
     }
 
     /**
-     * Returns whether etcd has exited and systemd is about to restart it. This counts as a failure regardless of the
-     * exit status: a removed member exits with status 0 in an endless loop.
+     * Returns whether etcd has exited and systemd is about to restart it. This is treated as a failure regardless of
+     * the exit status, because a removed member exits with status 0 on every start.
      */
     public boolean isAutoRestarting() {
         return activeState == ActiveState.ACTIVATING && subState.startsWith("auto-restart");

@@ -26,8 +26,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Defragments the local member. etcd keeps running but is unresponsive in the meantime, so the other members must form
- * a quorum without it. This operation never stops etcd and arms no rescue timer, but it starts etcd again if it
- * crashes.
+ * a quorum without it. This operation never stops etcd and arms no rescue timer, but it restarts etcd after a crash.
  */
 final class DefragmentOperation extends Operation {
 
@@ -102,13 +101,13 @@ final class DefragmentOperation extends Operation {
         }
     }
 
-    /** Adds the error of the defragmentation request to the notice, if there is one. */
+    /** Adds the error of the defragmentation request, if any, to the notice. */
     static Notice withRequestError(Notice notice, Optional<String> error) {
         return error.map(message -> notice.withDetail("The request failed: " + message))
                 .orElse(notice);
     }
 
-    /** Verifies the member even if the call failed. The start gates fail for as long as it is still defragmenting. */
+    /** Verifies the member even if the call failed. The start gates fail while the member is still defragmenting. */
     private OperationResult verify(MemberStatus initialStatus, Optional<String> error) throws InterruptedException {
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates =

@@ -50,7 +50,7 @@ import java.util.stream.Collectors;
  * the alarms. etcd grants no leases during the alarm, so the restart lock is unavailable. Instead, the operation checks
  * before each member that all members are healthy and that no other disruption is in progress.
  *
- * <p>If the agent dies, the operation is not resumed, but it can be repeated on any node.
+ * <p>If the agent crashes, the operation is not resumed, but it can be repeated on any node.
  */
 final class NospaceOperation extends Operation {
 
@@ -64,7 +64,7 @@ final class NospaceOperation extends Operation {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(300);
 
-    /** At least 10% of the quota must be free afterwards, or the alarm would soon be raised again. */
+    /** At least 10% of the quota must be free afterward, or the alarm would soon be raised again. */
     private static final int HEADROOM_DIVISOR = 10;
 
     private static final NextStep RETRY = new NextStep("To try again", "etcd-agentctl alarms clear");
@@ -82,7 +82,7 @@ final class NospaceOperation extends Operation {
     /** The quota of the local member, read at the start of the operation. Assumed to be the same on all members. */
     private OptionalLong quota = OptionalLong.empty();
 
-    /** The failed disk space gates of the members that need defragmentation but were skipped. */
+    /** The disk space gate failures for members that need defragmentation but were skipped. */
     private final List<GateView> diskSpaceFailures = new ArrayList<>();
 
     NospaceOperation(
@@ -181,14 +181,15 @@ final class NospaceOperation extends Operation {
         return Gate.failed(NospaceGates.check(new NospaceGates.NospaceContext(
                 cluster,
                 cluster.servingVoters().isEmpty() ? Optional.empty() : lockQueue(),
-                stopGates.recordState(cluster, disruption -> isOfRemovedMember(disruption, cluster)))));
+                stopGates.recordState(cluster, disruption -> isForRemovedMember(disruption, cluster)))));
     }
 
     /**
-     * A removed member cannot affect the quorum, and its host cannot rejoin until the alarm is cleared. The record of a
-     * replacement also covers the new member, so it still applies.
+     * Returns whether the record belongs to a removed member and can be ignored. A removed member cannot affect the
+     * quorum, and its host cannot rejoin until the alarm is cleared. The record of a replacement is not ignored,
+     * because it also covers the new member.
      */
-    private static boolean isOfRemovedMember(Disruption disruption, ClusterView cluster) {
+    private static boolean isForRemovedMember(Disruption disruption, ClusterView cluster) {
         return !disruption.kind().createsNewMember()
                 && cluster.confirmsAbsenceOf(MemberId.parse(disruption.memberId()));
     }
@@ -270,7 +271,7 @@ final class NospaceOperation extends Operation {
             }
             run.reportProgress("would disarm the alarms and test a write on every member");
         }
-        // Only a warning here: compaction reduces the required space, so the gate is evaluated after it.
+        // Only warn here. Compaction reduces the required space, so the gate is enforced after the compaction.
         Gate.failed(members.stream()
                         .map(member -> checkDiskSpace(member, cluster))
                         .toList())
@@ -441,7 +442,7 @@ final class NospaceOperation extends Operation {
 
     /**
      * Waits until the member has finished compacting in the background, because defragmenting earlier would leave its
-     * file too large. etcd may report too high a {@code dbSizeInUse} until the next write, so this waits for the value
+     * file too large. etcd may overstate {@code dbSizeInUse} until the next write, so this method waits for the value
      * to stop changing rather than to reach a target.
      */
     private void awaitCompacted(EtcdConnection member) throws EtcdException, InterruptedException {
@@ -523,9 +524,9 @@ final class NospaceOperation extends Operation {
                         .withSpace(new DbSizeChange(sizeBefore, sizeAfter)));
     }
 
-    /** Disarms the NOSPACE alarms, including those that did not fit into the given list. */
+    /** Disarms the NOSPACE alarms, including any that are missing because the given list was truncated. */
     private void disarmAll(List<Alarm> listedAlarms) throws EtcdException {
-        // A client may keep raising alarms. The test writes then fail.
+        // Bound the loop, because a client may keep raising alarms. In that case, the test writes fail.
         Deadline deadline = run.time().after(verifyTimeout);
         List<Alarm> alarms = listedAlarms;
         while (true) {

@@ -41,7 +41,8 @@ import org.slf4j.LoggerFactory;
  * removed, only the local steps remain, and they need neither the restart lock nor a disruption record.
  *
  * <ul>
- *   <li>etcd runs until it is removed, because a cluster of two needs its vote. It therefore needs no rescue timer.
+ *   <li>etcd keeps running until the member is removed, because a two-member cluster needs its vote. No rescue timer is
+ *       needed.
  *   <li>The unit and the data are changed only after a quorum has confirmed the removal.
  *   <li>The start inhibitor is created before the data is moved, so a start is harmless at any time: etcd exits either
  *       because it was removed, or because of the inhibitor.
@@ -139,7 +140,7 @@ final class LeaveOperation extends MembershipOperation {
             data.moveAside(suffix);
             oldData = data.findMovedAside(suffix);
         } catch (IOException | UnitException e) {
-            releaseCluster();
+            tryDeleteRecord();
             return unfinished(
                     run.node().label() + " was removed, but this host cannot be cleaned up: " + e.getMessage());
         }
@@ -163,10 +164,8 @@ final class LeaveOperation extends MembershipOperation {
                 OperationResult.of(OperationState.SUCCEEDED, notice));
     }
 
-    /**
-     * Deletes the disruption record early, so that a problem on the former member cannot block restarts.
-     */
-    private void releaseCluster() {
+    /** Deletes the disruption record early, so that a problem on the removed member cannot block restarts. */
+    private void tryDeleteRecord() {
         try {
             services.removal().cleanUp(member);
         } catch (CoordinationException e) {

@@ -14,7 +14,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
 
-/** Plugs {@link LeaveOperation} into the engine. */
+/** The procedure that creates a {@link LeaveOperation} for each request. */
 public final class LeaveProcedure extends MembershipProcedure {
 
     /** Locates etcd's data directory. */
@@ -44,7 +44,7 @@ public final class LeaveProcedure extends MembershipProcedure {
         return OperationKind.LEAVE;
     }
 
-    /** Returns the node of the last known local member, even if that has been removed. */
+    /** Returns the node of the last known local member, even if that member has been removed. */
     @Override
     public Optional<LocalNode> localNode() {
         ClusterView cluster = latestView.get();

@@ -46,8 +46,8 @@ abstract class MembershipOperation extends Operation {
     }
 
     /**
-     * Writes the disruption record, unless the affected member already has one. That record blocks the other agents as
-     * well, and must survive if this operation is undone.
+     * Writes the disruption record, unless the affected member already has one. An existing record also blocks the
+     * other agents and must survive if this operation is undone.
      */
     final void ensureRecord(MemberId affectedMember) throws OperationAbortedException {
         try {
@@ -75,7 +75,8 @@ abstract class MembershipOperation extends Operation {
     }
 
     /**
-     * Like {@link #removeMember}, after an interruption. The removal is not repeated, because its gates are outdated.
+     * Checks whether an interrupted {@link #removeMember} took effect. The removal is not retried, because the gate
+     * results are stale.
      */
     final Optional<ClusterView> resumeRemoval(MemberId member) throws OperationAbortedException {
         return confirmRemoval(member, "The operation was interrupted before the member was removed.");
@@ -92,7 +93,7 @@ abstract class MembershipOperation extends Operation {
         return Optional.of(cluster).filter(view -> view.confirmsAbsenceOf(member));
     }
 
-    /** Returns a result after which the engine resumes the operation. */
+    /** Returns a result that causes the engine to resume the operation later. */
     final OperationResult unfinished(String cause) {
         return OperationResult.unfinished(Notice.of(run.request().kind().displayName() + " is not finished.")
                 .withDetail(cause)

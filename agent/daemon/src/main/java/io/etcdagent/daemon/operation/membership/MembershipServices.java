@@ -13,7 +13,7 @@ import io.etcdagent.daemon.operation.MemberRemoval;
  * The dependencies of the membership operations.
  *
  * @param gateCheck reads the state of the restart lock and the disruption record
- * @param etcd the cluster, reached through the other members first
+ * @param etcd the cluster client, which tries the other members first
  * @param host the name of this host
  */
 public record MembershipServices(

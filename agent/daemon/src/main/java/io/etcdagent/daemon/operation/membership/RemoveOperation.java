@@ -30,7 +30,7 @@ import java.util.Optional;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Removes a dead member that runs on another host. Never stops or starts the local etcd. */
+/** Removes a dead remote member. Never stops or starts the local etcd. */
 final class RemoveOperation extends MembershipOperation {
 
     private final Gates gates;
@@ -110,7 +110,7 @@ final class RemoveOperation extends MembershipOperation {
                     .read()
                     .filter(stored -> stored.disruption().memberId().equals(member.hex()));
         } catch (CoordinationException ignored) {
-            // Only informational: the operation reads the record again.
+            // The result is only informational. The operation reads the record again.
             return Optional.empty();
         }
     }

@@ -8,7 +8,7 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import java.util.Set;
 
-/** Plugs {@link RemoveOperation} into the engine. */
+/** The procedure that creates a {@link RemoveOperation} for each request. */
 public final class RemoveProcedure extends MembershipProcedure {
 
     public RemoveProcedure(MembershipServices services) {

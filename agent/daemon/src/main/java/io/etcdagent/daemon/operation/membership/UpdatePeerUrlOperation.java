@@ -38,9 +38,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Changes the local member's peer URLs in the member list to those in etcd's settings, and restarts etcd.
  *
- * <p>The update precedes the stop, because it needs a quorum, and so that a rejected update changes nothing. The
- * checkpoint stays in {@link Phase#UPDATE} until etcd is started again. An operation that is interrupted in that phase
- * starts over, including its gates, unless only the start remains.
+ * <p>The member list is updated before etcd is stopped, because the update needs a quorum. This order also ensures that
+ * a rejected update changes nothing. The checkpoint stays in {@link Phase#UPDATE} until etcd is started again. An
+ * operation that is interrupted in that phase starts over, including its gates, unless only the start remains.
  */
 final class UpdatePeerUrlOperation extends MembershipOperation {
 
@@ -98,7 +98,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
     }
 
     /**
-     * Returns whether etcd still runs on its old address, as after an update that was not followed by a restart. The
+     * Returns whether etcd is still listening on its old address, for example after an update without a restart. The
      * ports are probed because the settings of a running etcd are unknown once its config file has been edited.
      */
     private boolean needsRestart(HealthObservation observation) {
@@ -152,7 +152,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
         try {
             services.etcd().call(CALL_TIMEOUT, (connection, timeout) -> connection.updateMember(member, urls, timeout));
         } catch (EtcdException e) {
-            // Only the response may have been lost.
+            // The update may have succeeded even though the response was lost.
             if (!isListed(urls, services.observer().observeCluster())) {
                 throw OperationAbortedException.failed(
                         Notice.of("Cannot update the member: " + e.getMessage())
@@ -194,7 +194,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
             run.findRecord();
             run.takeOverRecord();
         } catch (CoordinationException e) {
-            // The quorum may depend on this member. Crash recovery removes a record that remains.
+            // The quorum may depend on this member. Crash recovery removes any leftover record.
             log.warn("{}", e.getMessage());
         }
         OperationResult result = services.lifecycle().startAndVerify(run, stopFailure);
@@ -226,7 +226,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
         return gates.urls().stream().map(URI::toString).collect(Collectors.joining(", "));
     }
 
-    /** Keeps the latest preflight, so that the URLs that are written are the ones that were checked. */
+    /** Caches the latest preflight report, so that the operation writes the same URLs that were checked. */
     private static final class Gates extends MembershipGateCheck {
 
         private final LocalEtcd localEtcd;

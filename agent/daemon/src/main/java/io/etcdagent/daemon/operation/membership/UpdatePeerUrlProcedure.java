@@ -11,7 +11,7 @@ import io.etcdagent.protocol.OperationKind;
 import java.util.Optional;
 import java.util.Set;
 
-/** Plugs {@link UpdatePeerUrlOperation} into the engine. */
+/** The procedure that creates an {@link UpdatePeerUrlOperation} for each request. */
 public final class UpdatePeerUrlProcedure extends MembershipProcedure {
 
     public UpdatePeerUrlProcedure(MembershipServices services) {

@@ -1,8 +1,8 @@
 /**
  * The operations that remove or update an existing member: leave, remove and update-peer-url.
  *
- * <p>Each changes the member list with a single call. After an interruption, the member list shows whether that call
- * took effect, and thus whether the operation must be completed.
+ * <p>Each operation changes the member list with a single call. After an interruption, the member list shows whether
+ * that call took effect, and thus whether the operation must be completed.
  */
 @NullMarked
 package io.etcdagent.daemon.operation.membership;

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Tracks a joining member's progress. It has caught up once it has applied the index that the leader had committed when
- * the member first responded. Waiting for later writes too could take forever.
+ * the member first responded. Later writes are ignored, because the wait might otherwise never end.
  */
 final class CatchUp {
 

@@ -40,7 +40,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Evaluates the gates of one join. The cluster is observed through the request's endpoint, so the result does not
- * depend on whether the agent has switched to it. Not thread-safe.
+ * depend on whether the agent has switched to that cluster. Not thread-safe.
  */
 final class JoinGateCheck implements OperationGates {
 
@@ -74,7 +74,7 @@ final class JoinGateCheck implements OperationGates {
     private final GateCheck stopGates;
     private final JoinProcedure.Services services;
 
-    /** The confirmed cluster or, if the request specifies none, the first one that was found at the endpoint. */
+    /** The confirmed cluster ID or, if the request specifies none, the ID that the endpoint first reported. */
     private @Nullable String expectedClusterId;
 
     private @Nullable SlowChecks slowChecks;
@@ -110,7 +110,7 @@ final class JoinGateCheck implements OperationGates {
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         if (!recordWritten) {
-            // The wait for the lock may have been long.
+            // Repeat the slow checks, because acquiring the lock may have taken a long time.
             slowChecks = null;
         }
         return evaluate(
@@ -251,7 +251,7 @@ final class JoinGateCheck implements OperationGates {
                 .build();
     }
 
-    /** Prevents a caller from using the agent of an active member to send its etcd password to an arbitrary address. */
+    /** Prevents a caller from making the agent of an active member send its etcd password to an arbitrary address. */
     private static void refuseIfServingOtherCluster(ClusterView currentCluster, URI endpoint)
             throws UnusableEndpointException {
         Member local =
@@ -266,7 +266,10 @@ final class JoinGateCheck implements OperationGates {
         }
     }
 
-    /** A member with this host's peer URL is dead if it does not respond: its ports now belong to the local etcd. */
+    /**
+     * Determines the liveness of a member that does not respond. A member with this host's peer URL is considered dead,
+     * because its ports now belong to the local etcd.
+     */
     private MemberObservation withLiveness(MemberObservation observation, ConfiguredMember local) {
         Member member = observation.member();
         if (observation.status().isPresent()) {
@@ -285,7 +288,7 @@ final class JoinGateCheck implements OperationGates {
                 states.stream().allMatch(PortState.REFUSED::equals) ? Liveness.DEAD : Liveness.UNKNOWN);
     }
 
-    /** With authentication, listing the users requires the same role as changing the membership. */
+    /** Checks the agent's permissions by listing the users, which requires the same role as a membership change. */
     private Optional<String> findPermissionError(URI endpoint) {
         try {
             connections.get(endpoint).users(CALL_TIMEOUT);

@@ -48,10 +48,10 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Adds this host to a cluster, through the same {@link MemberReplacement} as a recovery.
+ * Adds this host to a cluster, using the same {@link MemberReplacement} as a recovery.
  *
  * <ul>
- *   <li>The gates are checked before the agent switches to that cluster, and again under its lock.
+ *   <li>The gates are checked before the agent switches to that cluster, and again while holding its restart lock.
  *   <li>A failure is undone as long as the new member is not a voter. After that, the join is retried until it
  *       succeeds.
  *   <li>An undo is not checkpointed. If it is interrupted, the join is attempted again.
@@ -156,7 +156,10 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
 
     // ---- before the point of no return ----
 
-    /** Checkpoints both clusters first, so that a restarted agent can switch back. */
+    /**
+     * Switches to the target cluster. Both member lists are checkpointed first, so that a restarted agent can switch
+     * back.
+     */
     private void switchCluster(Evaluation evaluation) throws OperationAbortedException {
         MemberList target = evaluation.cluster().flatMap(ClusterView::members).orElseThrow();
         ClusterView origin = observer.observeCluster();
@@ -178,7 +181,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
                 target.clusterId(), localEtcd.configuredMember().orElseThrow().fallbackId());
     }
 
-    /** Writes the disruption record, checks the gates a last time and passes the point of no return. */
+    /** Writes the disruption record, checks the gates one last time, and passes the point of no return. */
     private ReplacementPlan commit() throws OperationAbortedException {
         boolean canStart;
         try {
@@ -208,7 +211,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
             if (run.checkpoint().phase() == Phase.RECORD) {
                 procedure.removeRecord(run.checkpoint());
             }
-            // Release the lock before switching back, because it is stored in the cluster to join.
+            // Release the lock before switching back, because the lock is stored in the target cluster.
             stop.releaseLock();
             procedure.switchToOrigin(run.checkpoint());
             procedure.complete(run.checkpoint(), result.state());
@@ -243,7 +246,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         return replacement.resume();
     }
 
-    /** The gates of a join require an etcd version that supports learners. */
+    /** Always returns true, because the join gates require an etcd version that supports learners. */
     @Override
     public boolean addsLearner(ReplacementContext context) {
         return true;
@@ -312,12 +315,15 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         }
     }
 
-    /** A failure ends the join, because retrying would keep the record and block the repair of another member. */
+    /**
+     * Removes the replaced member while it is still running. A failure ends the join, because retrying would hold the
+     * disruption record and block the repair of another member.
+     */
     private OperationResult removeLiveMember(ReplacedMember member, OperationResult result, boolean dataMatches)
             throws InterruptedException {
         String error = "the new member's data has not been verified";
         if (dataMatches) {
-            // The checkpoint keeps its phase, because the remove phase precedes the addition there.
+            // Do not checkpoint this phase, because in a checkpoint REMOVE denotes the step before the member is added.
             run.events().enterPhase(Phase.REMOVE, "removing " + member.label());
             try {
                 services.removal().remove(run, member.memberId());
@@ -378,8 +384,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
     }
 
     /**
-     * Returns etcd and the agent to their previous state, as far as that is safe. Returns a description of what was not
-     * restored.
+     * Restores etcd and the agent to their previous state, as far as that is safe. Returns a description of what was
+     * not restored.
      */
     private List<String> restoreHost() throws IOException, UnitException, OperationStoreException {
         DataDirectory data = services.memberData().directory();
@@ -411,7 +417,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         }
     }
 
-    /** A resumed join no longer has the endpoint of its request. */
+    /** Returns the endpoint to suggest for a retry. A resumed join has no requested endpoint, so a voter's is used. */
     private String retryEndpoint(ClusterView cluster) {
         return Optional.ofNullable(run.request().endpoint())
                 .or(() -> cluster.servingVoters().stream()
@@ -428,7 +434,7 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
 
     // ---- dry run ----
 
-    /** Shows the cluster, checks the gates and reports the planned steps. */
+    /** Lists the cluster's members, checks the gates and reports the planned steps. */
     @Override
     protected OperationResult dryRun() {
         enterDryRun();

@@ -40,10 +40,10 @@ import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
-/** Plugs {@link JoinOperation} into the engine. */
+/** Integrates {@link JoinOperation} with the operation engine. */
 public final class JoinProcedure implements ResumableProcedure {
 
-    /** Identifies the cluster of a node whose agent has never reached one. */
+    /** The placeholder cluster ID for a node whose agent has never connected to a cluster. */
     private static final ClusterId NO_CLUSTER = new ClusterId(0);
 
     /**
@@ -97,7 +97,7 @@ public final class JoinProcedure implements ResumableProcedure {
         return OperationKind.JOIN;
     }
 
-    /** Returns the node according to etcd's settings alone if it has no member. */
+    /** Returns the local node. If the node has no member, the result is derived from etcd's settings. */
     @Override
     public Optional<LocalNode> localNode() {
         return localEtcd
@@ -132,7 +132,7 @@ public final class JoinProcedure implements ResumableProcedure {
 
     @Override
     public Optional<OperationGates> admissionGates() {
-        // The gates connect to every member twice, which can take longer than a request may.
+        // The gates connect to every member twice, which can take too long for a synchronous request.
         return Optional.empty();
     }
 
@@ -185,7 +185,7 @@ public final class JoinProcedure implements ResumableProcedure {
         coordination.record().clearIfOwnedBy(checkpoint.operationId());
     }
 
-    /** Switches back to the agent's cluster from before the join, if any. */
+    /** Switches back to the cluster that the agent monitored before the join, if any. */
     void switchToOrigin(OperationCheckpoint checkpoint) {
         services.switchCluster().accept(Optional.ofNullable(plan(checkpoint).origin()));
     }

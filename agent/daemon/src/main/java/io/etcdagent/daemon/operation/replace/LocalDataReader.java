@@ -37,7 +37,7 @@ final class LocalDataReader {
             Path database = MemberFiles.databaseFile(directory.path());
             Optional<WalRecord.Metadata> metadata = directory.readMetadata();
             if (metadata.isEmpty()) {
-                // etcd creates its database first, so a start that the cluster rejected leaves an empty one behind.
+                // etcd creates its database first, so a rejected start leaves an empty database behind.
                 boolean empty = Files.notExists(database)
                         || MvccStore.read(database, MvccStore::info)
                                         .value()
@@ -57,13 +57,13 @@ final class LocalDataReader {
         }
     }
 
-    /** Returns whether another member has joined, rather than only being named in initial-cluster. */
+    /** Returns whether another member has actually joined. Being listed in initial-cluster is not sufficient. */
     private static boolean hasPeers(MvccStore store, MemberId local) throws IOException, CorruptionException {
         List<StoredMember> members = store.members().members();
         List<StoredMember> peers = members.stream()
                 .filter(member -> !MemberId.parse(member.id()).equals(local))
                 .toList();
-        // A member publishes its client URLs through a quorum.
+        // Publishing client URLs requires a quorum, so a peer that has client URLs has joined.
         if (peers.stream().anyMatch(peer -> !peer.clientUrls().isEmpty())) {
             return true;
         }

@@ -109,8 +109,8 @@ public class MemberData {
     }
 
     /**
-     * Removes the start inhibitor if the operation has created it. A failure is only logged, because the preflight
-     * reports it.
+     * Removes the start inhibitor if the operation created it. A failure is only logged, because the preflight reports
+     * a leftover inhibitor.
      */
     void removeStartInhibitor(String operationId) {
         try {
@@ -123,8 +123,8 @@ public class MemberData {
     }
 
     /**
-     * Installs the staged data of a replacement that was interrupted while doing so. This needs no quorum, and makes
-     * the data available to a rebuild, for which it may be the latest copy.
+     * Completes an interrupted installation of the staged data. This requires no quorum. The staged data may be the
+     * latest copy, so it must be available to a rebuild.
      */
     void completeInstallation(OperationCheckpoint checkpoint) {
         try {
@@ -137,7 +137,7 @@ public class MemberData {
         }
     }
 
-    /** Returns why etcd is prevented from starting, or empty if it is not or that cannot be determined. */
+    /** Returns why etcd is prevented from starting, or empty if there is no start inhibitor or it is unreadable. */
     Optional<String> startBlockReason() {
         try {
             return directory().startBlockReason();

@@ -53,15 +53,18 @@ import org.slf4j.LoggerFactory;
  * checkpoint.
  *
  * <ul>
- *   <li>From {@link Phase#REMOVE} until the new data is installed, a start inhibitor makes the unit exit, whoever
- *       starts it. It therefore never bootstraps a cluster, and never runs at the same time as the {@link StagingEtcd}.
+ *   <li>From {@link Phase#REMOVE} until the new data is installed, a start inhibitor makes every start of the unit exit
+ *       immediately. The unit therefore never bootstraps a cluster, and never runs at the same time as the
+ *       {@link StagingEtcd}.
  *   <li>The old data stays in place until the new data is complete.
- *   <li>A member never loses its log: the leader assumes that a member keeps the entries it has acknowledged, and
- *       crashes it otherwise. After an interrupted bootstrap, the learner is removed before its data is deleted.
- *   <li>Once the local WAL belongs to the new member, it is never moved, regardless of who added that member.
+ *   <li>The log of a listed member is never deleted. The leader assumes that a member keeps the entries it has
+ *       acknowledged, and a member that has lost them panics. After an interrupted bootstrap, the learner is removed
+ *       before its data is deleted.
+ *   <li>Once the local WAL belongs to the new member, it is never moved, even if that member was added manually.
  *   <li>A failed attempt ends the operation unless the new member may be a voter. The learner and the disruption
  *       record are then removed, so that this host does not block the rest of the cluster.
- *   <li>If the new member loses its data, the operation ends even then, because it would block the recovery.
+ *   <li>If the new member loses its data, the operation ends even if that member is a voter. Otherwise the operation
+ *       would block the member's recovery.
  * </ul>
  */
 final class MemberReplacement {
@@ -72,11 +75,12 @@ final class MemberReplacement {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
     static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
 
-    /** How often the data of a new member that does not respond is checked. A check may read the whole WAL. */
+    /** The interval between data checks of an unresponsive new member. A check may read the whole WAL. */
     private static final Duration DATA_CHECK_INTERVAL = Duration.ofSeconds(15);
 
     /**
-     * The staging etcd exits if it contacts a peer that has not applied its addition yet, so it gets several attempts.
+     * The staging etcd exits if it contacts a peer that has not applied the membership change yet, so its start is
+     * retried.
      */
     private static final int MAX_STAGING_STARTS = 5;
 
@@ -130,7 +134,7 @@ final class MemberReplacement {
         default void beforeBootstrap() throws RetryLaterException, InterruptedException {}
 
         /**
-         * Cleans up after a failed attempt, and returns its result. Not called if the new member may be a voter.
+         * Cleans up after a failed attempt and returns its result. Not called if the new member may be a voter.
          *
          * @param cluster a view whose member list is confirmed by a quorum
          * @param learner the new member, if it has been added
@@ -209,7 +213,7 @@ final class MemberReplacement {
                             : "removing the dead member from the cluster");
             run.takeOverRecord();
         } catch (OperationStoreException | CoordinationException e) {
-            // The write may have succeeded despite the error. Otherwise crash recovery finds nothing to undo.
+            // The write may have succeeded despite the error. If it did not, crash recovery has nothing to undo.
             return unfinishedResult("Cannot save the replacement plan: " + e.getMessage());
         }
         return resume();
@@ -277,7 +281,10 @@ final class MemberReplacement {
                         .flatMap(member -> new ReplacementContext(member, cluster).newMember(plan())));
     }
 
-    /** The quorum may depend on a voter, and a promotion that has timed out may still take effect. */
+    /**
+     * Returns whether the new member can be removed safely. A voter may be needed for the quorum, and a promotion that
+     * has timed out may still take effect.
+     */
     private boolean canRemove(Optional<Member> newMember) {
         return newMember.isEmpty()
                 || (newMember.get().learner() && run.checkpoint().phase() != Phase.PROMOTE);
@@ -299,8 +306,8 @@ final class MemberReplacement {
             removeDeadMember();
             advanceDurably(Phase.ADD, "adding this node to the cluster");
             removeInterruptedLearner(data);
-            // Read before the addition. Without learners, a cluster of one loses its quorum until the second member has
-            // started.
+            // Read the member list before adding the member. Without learners, a single-member cluster loses its quorum
+            // until the second member has started.
             String initialCluster = awaitContext().initialCluster();
             List<Member> downVoters = addNewMember();
             if (!downVoters.isEmpty()) {
@@ -316,7 +323,7 @@ final class MemberReplacement {
         return List.of();
     }
 
-    /** Accepts a reported data mismatch, and returns false if there is none. May be called from any thread. */
+    /** Acknowledges a reported data mismatch. Returns false if there is none. May be called from any thread. */
     boolean acknowledge() {
         if (!awaitingAcknowledgement) {
             return false;
@@ -361,8 +368,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Returns whether the local data already belongs to the new member, in which case the recovery continues with it.
-     * An operator may have replaced the dead member manually while the agent was down.
+     * Returns whether the local data already belongs to the new member, in which case the recovery keeps that data. An
+     * operator may have replaced the dead member manually while the agent was down.
      */
     private boolean hasJoined(DataDirectory data) throws RetryLaterException, IOException, InterruptedException {
         Member member = awaitContext().newMember(plan()).orElse(null);
@@ -398,7 +405,10 @@ final class MemberReplacement {
         }
     }
 
-    /** Blocks the start first, because a reboot, the rescue timer or an operator can start the unit at any time. */
+    /**
+     * Creates the start inhibitor before stopping etcd, because a reboot, the rescue timer or an operator can start the
+     * unit at any time.
+     */
     void stopAndBlockStart(DataDirectory data, String reason) throws RetryLaterException, IOException {
         data.blockStart(run.id(), reason);
         try {
@@ -490,7 +500,7 @@ final class MemberReplacement {
                     member.label()
                             + " was added for this node, but its data is not on this host. Restore its data or remove that member.");
         }
-        // Checkpointed first, so that a restarted agent does not attribute the removal to an operator.
+        // Write the checkpoint first, so that a restarted agent does not attribute the removal to an operator.
         setPlan(plan().withAdded(null));
         advanceDurably(Phase.ADD, "removing the learner " + member.id().hex() + " of an interrupted attempt");
         removeLearner(member);
@@ -540,7 +550,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Returns false if etcd exits first. There is no overall timeout, because the time depends on the database size.
+     * Waits until the staging etcd is ready. Returns false if it exits first. There is no overall timeout, because the
+     * duration depends on the database size.
      */
     private boolean awaitReady(StagingEtcd.Instance instance, long expectedBytes)
             throws RetryLaterException, IOException, InterruptedException {
@@ -605,7 +616,7 @@ final class MemberReplacement {
             log.warn("Cannot read the WAL of the new member: {}", e.toString());
             return false;
         }
-        // Until the new member has responded, the diagnosis may be about the member that it replaces.
+        // Until the new member has responded, the diagnosis may refer to the replaced member.
         DiagnosisReport report = localEtcd.diagnose(observation);
         return report.memberId().equals(id.hex())
                 && report.findings().stream().anyMatch(finding -> finding.recovery() == RecoveryAdvice.RECOMMENDED);
@@ -692,7 +703,8 @@ final class MemberReplacement {
                     .orElseThrow(() -> new RetryLaterException(
                             run.node().label() + " was removed from the cluster while joining."));
             if (entry.learner()) {
-                // With authentication, a follower cannot forward the request before etcd 3.5.28 and 3.6.6.
+                // Call the leader directly. Before etcd 3.5.28 and 3.6.6, a follower cannot forward this request if
+                // authentication is enabled.
                 URI leader = cluster.observations().stream()
                         .filter(MemberObservation::isLeader)
                         .flatMap(observation -> observation.endpoint().stream())
@@ -795,7 +807,10 @@ final class MemberReplacement {
         }
     }
 
-    /** Omits the command that deletes the old data from the result, because that data may have unique writes. */
+    /**
+     * Prevents the result from suggesting that the old data be deleted, because it may contain writes that exist
+     * nowhere else.
+     */
     void keepOldData() {
         oldDataNeeded = true;
     }

@@ -19,12 +19,12 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** Tests the connections between this host and its future peers, with etcd's peer addresses and certificates. */
+/** Tests the connections between this host and its future peers, using etcd's peer addresses and certificates. */
 public final class PeerCheck {
 
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(3);
 
-    /** Members dial a new learner every 100 ms. This also allows for a dial that times out after 5 s. */
+    /** Members dial a new learner every 100 ms. The timeout also allows for a dial that times out after 5 s. */
     private static final Duration INBOUND_TIMEOUT = Duration.ofSeconds(12);
 
     private static final URI DEFAULT_LISTEN_URL = URI.create("http://localhost:2380");
@@ -45,8 +45,8 @@ public final class PeerCheck {
     }
 
     /**
-     * Checks everything that can be checked before this host is a member: etcd can bind its peer address, and each
-     * peer responds to a request with etcd's peer certificate. A peer also verifies that the certificate includes the
+     * Checks everything that can be checked before this host is a member: etcd can bind its peer address, and each peer
+     * accepts a request that presents etcd's peer certificate. A peer also verifies that the certificate includes the
      * source address (client/pkg/transport/listener_tls.go).
      *
      * @param etcdDown whether the peer port must be free

@@ -176,7 +176,10 @@ public final class RebuildCheck {
                 localState);
     }
 
-    /** Compares member IDs, which a rebuild always changes, because a database file contains no cluster ID. */
+    /**
+     * Checks whether the data belongs to the cluster. A database file contains no cluster ID, so this compares the
+     * member IDs, which a rebuild always changes.
+     */
     private static boolean belongsToCluster(DataSource data, Set<String> memberIds) {
         return memberIds.isEmpty() || !Collections.disjoint(data.memberIds(), memberIds);
     }

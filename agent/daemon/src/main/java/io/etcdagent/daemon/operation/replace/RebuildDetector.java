@@ -46,7 +46,7 @@ final class RebuildDetector {
 
     /**
      * Returns whether this node is not a member of the cluster and has none of its data. This also detects a rebuilt
-     * cluster that the agent has already switched to after losing its own state.
+     * cluster if the agent lost its state and has already switched to that cluster.
      */
     boolean isLocalNodeExcluded(ClusterView cluster) {
         if (cluster.members().isEmpty() || cluster.isListStale()) {
@@ -69,9 +69,9 @@ final class RebuildDetector {
     }
 
     /**
-     * Returns why the local data is unusable in the given cluster, even if it is intact. A cluster without a {@link
-     * RebuildRecord} may be an old snapshot that was restored manually, so no operator has accepted the loss of the
-     * local data yet.
+     * Returns why the local data is unusable in the given cluster, even if it is intact. A cluster without a
+     * {@link RebuildRecord} may have been restored manually from an old snapshot, so an operator must still accept the
+     * loss of the local data.
      */
     FailureCause failureCause(ClusterView cluster) {
         if (readRecord(cluster).isEmpty() && hasDataOfOtherCluster(cluster)) {

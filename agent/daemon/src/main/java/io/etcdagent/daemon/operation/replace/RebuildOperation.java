@@ -58,8 +58,9 @@ import org.slf4j.LoggerFactory;
  * that members of different clusters never accept each other's data, and {@link OtherClusters} reports such a split on
  * every node.
  *
- * <p>The point of no return is the start inhibitor in {@link Phase#MOVE_ASIDE}. The gates are checked again immediately
- * before it, including after an agent restart. Until then, a failure leaves the unit and the data unchanged.
+ * <p>The point of no return is the creation of the start inhibitor in {@link Phase#MOVE_ASIDE}. The gates are checked
+ * again immediately before that point, including after an agent restart. Until then, a failure leaves the unit and the
+ * data unchanged.
  */
 final class RebuildOperation extends Operation {
 
@@ -150,8 +151,8 @@ final class RebuildOperation extends Operation {
         evidence.context().peers().forEach(peer -> run.reportProgress(peer.describe()));
         long revision = 0;
         if (backup.isPresent()) {
-            // Restore first, so that a bad backup does not cause a stop. This can be slow, so check again whether the
-            // quorum has returned.
+            // Restore first, so that etcd is not stopped if the backup is unusable. The restore can be slow, so check
+            // afterward whether the quorum has returned.
             revision = restore(evidence);
             evidence = requireGates(parameters, Optional.empty());
         }
@@ -193,7 +194,8 @@ final class RebuildOperation extends Operation {
     private void stopEtcd() throws OperationAbortedException {
         run.enterPhase(Phase.STOP, "stopping etcd to flush its database file");
         if (!run.mustStayStopped()) {
-            // The restore can take an hour. If the agent dies during it, the timer starts etcd with its old data.
+            // The restore can take an hour. If the agent crashes in the meantime, the timer starts etcd with its old
+            // data.
             run.timerRenewal().arm();
         }
         try {
@@ -284,7 +286,7 @@ final class RebuildOperation extends Operation {
             // A reboot may have started etcd on the new data before the checkpoint was written.
             localEtcd.unit().stop(SafeStop.STOP_TIMEOUT);
             restoredData.install(oldDataSuffix());
-            // Arm the timer before writing the checkpoint, which may hang or fail on a bad disk.
+            // Arm the timer first, because writing the checkpoint may hang or fail on a faulty disk.
             run.timerRenewal().arm();
             run.advanceDurably(Phase.START, "starting etcd as the only member of a new cluster");
         }

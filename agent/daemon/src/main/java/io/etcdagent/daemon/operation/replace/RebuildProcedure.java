@@ -31,7 +31,7 @@ import java.util.Set;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
-/** Plugs {@link RebuildOperation} into the engine. */
+/** Integrates {@link RebuildOperation} with the operation engine. */
 public final class RebuildProcedure extends ReplacementProcedure {
 
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(5);
@@ -74,7 +74,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
         return super.localNode().or(this::nodeWithoutCluster);
     }
 
-    /** Returns a placeholder node for a host that has lost all state of its cluster. */
+    /** Returns a placeholder node for a host that has lost all of its cluster state. */
     private Optional<LocalNode> nodeWithoutCluster() {
         return localEtcd
                 .configuredMember()
@@ -100,7 +100,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
 
     @Override
     Optional<DisruptionRecord.StoredDisruption> readOwnedRecord(String operationId) {
-        // A rebuild writes no record, and has no quorum to read one.
+        // A rebuild writes no disruption record, and reading the record would require a quorum.
         return Optional.empty();
     }
 

@@ -38,7 +38,7 @@ import org.jspecify.annotations.Nullable;
 /** Evaluates the gates of one recovery. Not thread-safe. */
 final class RecoverGateCheck implements OperationGates {
 
-    /** Limits the wait for the interval between two invocations of an etcd that is in a restart loop. */
+    /** The maximum time to wait for a gap between two invocations while etcd is in a restart loop. */
     private static final Duration RESTART_LOOP_TIMEOUT = Duration.ofSeconds(10);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
@@ -92,8 +92,8 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     /**
-     * Leaves the decision about a unit in a restart loop to {@link #evaluateUnderLock}, which can wait for a stable
-     * state.
+     * Returns the failed gates. If the unit is in a restart loop, the decision is deferred to
+     * {@link #evaluateUnderLock}, which can wait for a stable state.
      */
     @Override
     public List<GateView> failedGates(OperationRequest request) {
@@ -109,11 +109,12 @@ final class RecoverGateCheck implements OperationGates {
      * {@inheritDoc}
      *
      * <p>In a restart loop, etcd briefly listens and writes to its data before it fails again. An evaluation that
-     * overlaps such an invocation sees a live member or changed files, so it is repeated between two invocations.
+     * overlaps such an invocation sees a live member or changed files, so the evaluation is repeated while etcd is not
+     * running.
      */
     @Override
     public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
-        FailureCause knownCause = failureCause;
+        FailureCause cachedCause = failureCause;
         List<GateView> gates = evaluateOnce(run, claim, recordWritten);
         Deadline deadline = run.time().after(RESTART_LOOP_TIMEOUT);
         try {
@@ -123,14 +124,14 @@ final class RecoverGateCheck implements OperationGates {
                     break;
                 }
                 run.sleep(POLL_INTERVAL);
-                failureCause = knownCause;
+                failureCause = cachedCause;
                 gates = evaluateOnce(run, claim, recordWritten);
                 if (before.isAutoRestarting() && before.equals(localEtcd.unit().state())) {
                     break;
                 }
             }
         } catch (UnitException ignored) {
-            // The failed gates refuse the recovery.
+            // Return the failed gates, which cause the recovery to be refused.
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
@@ -163,7 +164,8 @@ final class RecoverGateCheck implements OperationGates {
         HealthObservation observation = new HealthObservation(
                 rebuiltView, localObservation.unit(), localObservation.unitFailure(), localObservation.observedAt());
         List<GateView> gates = evaluate(request, observation, new LockState.Free(), new RecordState.None(), cause);
-        // A fork keeps the cluster ID, and the local member may then belong to the cluster that should survive.
+        // This does not apply to a fork, which keeps the cluster ID. In that case the local member may belong to the
+        // cluster that should be kept.
         if (rebuildDetector.hasDataOfOtherCluster(rebuiltView)) {
             gates.replaceAll(gate -> gate.is(GateId.MEMBER_DEAD)
                     ? GateView.pass(
@@ -181,8 +183,9 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     /**
-     * Returns the steps that clear the alarm in the cluster to be joined, which a diagnosis on this host does not cover.
-     * Clearing it requires every listed member, and this host no longer has its former member's data.
+     * Returns the steps that clear the alarm in the target cluster, which a diagnosis on this host does not cover.
+     * Clearing the alarm requires every listed member to be serving, but this host no longer has its former member's
+     * data.
      */
     private List<NextStep> clearAlarmSteps(ClusterView cluster) {
         String servingHost = cluster.servingVoters().get(0).hostName();

@@ -48,16 +48,16 @@ import java.util.Set;
 import java.util.function.Consumer;
 
 /**
- * Replaces the dead local member with a new one that copies its data from the others. Until the dead member is removed,
- * neither the cluster nor the disk is changed, and any failure aborts the recovery. {@link MemberReplacement} performs
- * the remaining steps, which cannot be undone and are resumed after an agent restart.
+ * Replaces the dead local member with a new one that copies its data from the other members. Until the dead member is
+ * removed, neither the cluster nor the disk is changed, and any failure aborts the recovery. {@link MemberReplacement}
+ * performs the remaining steps, which cannot be undone and are resumed after an agent restart.
  */
 final class RecoverOperation extends Operation implements MemberReplacement.Extension {
 
     /** The maximum time from arming the rescue timer to the point of no return. Stopping etcd may take half of it. */
     private static final Duration COMMIT_TIMEOUT = Duration.ofMinutes(3);
 
-    /** The gates that must pass before a resumed removal. They depend on neither the lock nor the diagnosis. */
+    /** The gates that must pass before a removal is resumed. They depend on neither the lock nor the diagnosis. */
     private static final Set<GateId> REMOVAL_GATES =
             Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_AFTER_STOP, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
 
@@ -72,7 +72,10 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     private final OtherClusters otherClusters;
     private final RebuildDetector rebuildDetector;
 
-    /** Whether this recovery has stopped a member of a cluster that was since rebuilt. It is never started again. */
+    /**
+     * Whether this recovery has stopped a member of a cluster that has since been rebuilt. That member is never
+     * restarted.
+     */
     private boolean stoppedOldMember;
 
     RecoverOperation(
@@ -126,7 +129,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             takeSnapshot();
             writeOrReuseRecord();
             if (!run.mustStayStopped()) {
-                // If etcd was stopped deliberately, the timer must not start it when the agent dies.
+                // If etcd was stopped deliberately, the timer must not start it if the agent crashes.
                 stop.armRescueTimer(COMMIT_TIMEOUT);
             }
             run.recordInvocationId();
@@ -134,7 +137,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             stop.recheck();
             stopEtcd();
             ReplacementPlan plan = plan();
-            // Check again, because the stop changes the cluster if the member was in fact alive.
+            // Check again, because the stop affects the cluster if the member was actually running.
             stop.recheckAndCommit();
             if (warning.isPresent()) {
                 replacement.keepOldData();
@@ -184,7 +187,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             throw OperationAbortedException.refused(failedGates);
         }
         Optional<MemberList> previousMembers = observer.observeCluster().members();
-        // Saved with the next phase, so that a restarted agent can switch back.
+        // The member list is checkpointed with the next phase, so that a restarted agent can switch back.
         previousMembers
                 .map(members -> PersistedMembers.of(
                         members, Optional.empty(), run.time().now()))
@@ -210,7 +213,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         }
     }
 
-    /** The snapshot can take minutes, during which a reboot would start the unit without data. */
+    /** Blocks the start early, because the snapshot can take minutes and a reboot would start etcd without data. */
     private void blockStartIfEmpty() throws OperationAbortedException {
         try {
             replacement.blockStartIfEmpty();
@@ -306,8 +309,8 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     }
 
     /**
-     * Releases the disruption record until the other voters are healthy or removed, because it would block their
-     * recovery. This is safe: this node has no member, and the gates prevent any stop while a voter is down.
+     * Releases the disruption record until the other voters are healthy or removed, because the record would block
+     * their recovery. This is safe: this node has no member, and the gates prevent any stop while a voter is down.
      */
     @Override
     public OperationResult onAddRefused(List<Member> downVoters) throws RetryLaterException {
@@ -334,7 +337,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
                         .onlyIf(NextStep.Condition.HOST_LOST));
     }
 
-    /** Ends a recovery that has removed the dead member but cannot add a new one. Another recovery can follow. */
+    /** Ends a recovery that has removed the dead member but cannot add a new one. The recovery can be run again. */
     @Override
     public OperationResult undo(String cause, ClusterView cluster, Optional<Member> learner)
             throws InterruptedException {
@@ -411,7 +414,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             return Optional.empty();
         }
         String label = deadMember.get().label();
-        // Applies even to a member that was rolled back, because its original disk may have been reattached.
+        // This check also applies to a member that was rolled back, because its original disk may have been reattached.
         if (cluster.isServing(deadMember.get())) {
             OperationResult result = OperationResult.of(
                     OperationState.FAILED,

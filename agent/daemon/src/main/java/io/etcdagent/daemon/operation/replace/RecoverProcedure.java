@@ -36,7 +36,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
 
-/** Plugs {@link RecoverOperation} into the engine. */
+/** Integrates {@link RecoverOperation} with the operation engine. */
 public final class RecoverProcedure extends ReplacementProcedure {
 
     private final ClusterObserver observer;
@@ -125,13 +125,16 @@ public final class RecoverProcedure extends ReplacementProcedure {
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
         memberData.removeStartInhibitor(checkpoint.operationId());
         if (checkpoint.origin() != null && PhaseRules.mayHaveWrittenRecord(checkpoint.phase())) {
-            // The record is in the rebuilt cluster, which an interrupted cleanup may already have left.
+            // The record is stored in the rebuilt cluster, but an interrupted cleanup may already have switched back.
             otherClusters.switchToRebuiltCluster();
         }
         super.cleanUp(checkpoint);
     }
 
-    /** A reboot starts the old member again. The next recovery stops it only if the agent follows its cluster. */
+    /**
+     * Switches back to the old cluster. A reboot restarts the old member, and the next recovery stops that member only
+     * if the agent is monitoring the old cluster.
+     */
     @Override
     void switchBack(OperationCheckpoint checkpoint) {
         PersistedMembers origin = checkpoint.origin();
@@ -162,8 +165,8 @@ public final class RecoverProcedure extends ReplacementProcedure {
     }
 
     /**
-     * Returns what a suspended recovery is waiting for, or empty if it can continue. While suspended it must not take
-     * the disruption record again, because the recovery of the other member needs the record.
+     * Returns what a suspended recovery is waiting for, or empty if it can continue. A suspended recovery must not
+     * reacquire the disruption record, because the recovery of the other member needs it.
      */
     private Optional<PendingWork> checkSuspension(OperationCheckpoint checkpoint, ClusterView cluster) {
         ReplacementPlan plan = checkpoint.replacement();

@@ -14,7 +14,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The observed state on which a member replacement is planned and executed. Makes no remote calls.
+ * The observed state that is used to plan and execute a member replacement. Makes no remote calls.
  *
  * @param configuredMember the local member according to etcd's settings
  * @param cluster the cluster as the other members report it
@@ -24,7 +24,7 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
     /**
      * Plans the replacement. A member list entry that was added but never started is reused if it is a learner, or if
      * this etcd version has no learners. Otherwise it is removed like a dead member, because it counts toward the
-     * quorum.
+     * quorum size.
      */
     ReplacementPlan plan() {
         Member entry = entry().orElse(null);

@@ -69,13 +69,14 @@ abstract class ReplacementProcedure implements ResumableProcedure {
             throws CoordinationException;
 
     /**
-     * Switches the agent back to the cluster that it followed before the operation. Called once the record is removed.
+     * Switches the agent back to the cluster that it monitored before the operation. Called after the disruption record
+     * has been removed.
      */
     void switchBack(OperationCheckpoint checkpoint) {}
 
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
-        // In the earlier phases, the agent may still follow a cluster that has permanently lost its quorum.
+        // In the earlier phases, the agent may still be monitoring a cluster that has permanently lost its quorum.
         Optional<DisruptionRecord.StoredDisruption> stored = PhaseRules.mayHaveWrittenRecord(checkpoint.phase())
                 ? readOwnedRecord(checkpoint.operationId())
                 : Optional.empty();
@@ -110,7 +111,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
                         .withDetail("Cannot start etcd safely: " + e.getMessage())
                         .withNext("After fixing the cause", "etcd-agentctl start"));
             } catch (UnitException e) {
-                // systemd may still stop the unit. Crash recovery undoes the rest once a start is accepted.
+                // systemd may still stop the unit. Crash recovery completes the undo once systemd accepts a start.
                 return reason.toResult(kind()).withPendingCleanup("Cannot start etcd again yet: " + e.getMessage());
             }
         }

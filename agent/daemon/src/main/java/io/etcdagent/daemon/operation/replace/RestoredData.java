@@ -56,11 +56,12 @@ public final class RestoredData {
 
     private static final Duration HELP_TIMEOUT = Duration.ofSeconds(30);
 
-    /** Exceeds etcd's maximum write rate, yet keeps revisions below 2^53, which all clients can represent. */
+    /** Exceeds etcd's maximum write rate but keeps revisions below 2^53, which all clients can represent. */
     private static final long REVISIONS_PER_MILLISECOND = 100;
 
     /**
-     * Keeps revisions within 14 digits for 30 years. Lua clients such as APISIX do not print longer numbers exactly.
+     * This epoch keeps revisions within 14 digits for 30 years. Lua clients such as APISIX do not print longer numbers
+     * exactly.
      */
     private static final Instant REVISION_EPOCH = Instant.parse("2026-01-01T00:00:00Z");
 
@@ -167,8 +168,8 @@ public final class RestoredData {
             MvccStore.Info info = MvccStore.read(file, MvccStore::info).value();
             List<StoredMember> members =
                     MvccStore.read(file, MvccStore::members).value().members();
-            // The member names help the operator to distinguish backups of different clusters. etcd 3.5.16 does not
-            // store the name of a member that was added later.
+            // The member names help the operator distinguish backups of different clusters. etcd 3.5.16 does not store
+            // the name of a member that was added later.
             List<String> names = members.stream()
                     .map(member -> member.name().isEmpty() ? String.join(",", member.peerUrls()) : member.name())
                     .distinct()
@@ -234,7 +235,7 @@ public final class RestoredData {
     }
 
     private Optional<String> findBlocker(MvccStore.Info info) throws IOException {
-        // Only etcd 3.6 and newer write a storage version, and their etcdctl cannot restore snapshots.
+        // A storage version indicates etcd 3.6 or later, in which etcdctl cannot restore snapshots.
         boolean requiresEtcdutl = info.storageVersion().isPresent();
         Optional<Path> tool = findRestoreTool();
         if (tool.isEmpty() || (requiresEtcdutl && !tool.get().endsWith("etcdutl"))) {
@@ -256,7 +257,7 @@ public final class RestoredData {
                         + dataDirectory() + ".");
     }
 
-    /** Finds the restore tool. etcdutl was added in etcd 3.5 and is required since 3.6. */
+    /** Finds the restore tool. etcdutl was added in etcd 3.5 and is required as of 3.6. */
     private Optional<Path> findRestoreTool() {
         return Stream.of("etcdutl", "etcdctl")
                 .flatMap(name -> toolDirectories.stream().map(directory -> directory.resolve(name)))
@@ -293,7 +294,7 @@ public final class RestoredData {
         return member.orElseThrow(() -> new IOException("cannot determine etcd's settings on this host"));
     }
 
-    /** Returns whether the restore tool can bump the revision, which is supported since etcd 3.4.27 and 3.5.10. */
+    /** Returns whether the restore tool can bump the revision, which etcd supports as of 3.4.27 and 3.5.10. */
     boolean canBumpRevision() throws IOException {
         List<String> argv = restoreCommand();
         argv.add("--help");
@@ -307,7 +308,7 @@ public final class RestoredData {
 
     /**
      * Returns the initial revision of a new cluster. It is derived from the clock, because a fixed bump would repeat
-     * revisions if the same backup is restored twice, and all records of the first restore may have been lost.
+     * revisions if the same backup were restored twice, and all records of the first restore may have been lost.
      *
      * @param maxRevision the highest revision that the old cluster is known to have reached
      */
@@ -411,7 +412,7 @@ public final class RestoredData {
     }
 
     /**
-     * Replaces the member's data with the staged data, or completes that after a crash.
+     * Replaces the member's data with the staged data, or completes a replacement that a crash interrupted.
      *
      * @param suffix the suffix for the directories with the old data
      */

@@ -35,7 +35,7 @@ import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /**
- * Accepts a manual snapshot restore on behalf of all agents. This only resets their recorded history, so other running
+ * Accepts a manual snapshot restore on behalf of all agents. This resets only their recorded history, so other running
  * clusters are still detected and reported.
  */
 public record RollbackAcceptance(

@@ -33,7 +33,8 @@ import java.util.concurrent.TimeUnit;
  * data with its settings unchanged, whether they come from flags, variables or a config file.
  *
  * <p>The process is a child of the agent, and systemd kills it with the agent. It gets only the settings that it needs
- * to replicate from its peers. It serves no clients: its only client listener is a socket in the staging directory.
+ * to replicate from its peers. It serves no clients, because its only client listener is a socket in the staging
+ * directory.
  */
 public final class StagingEtcd {
 
@@ -73,7 +74,7 @@ public final class StagingEtcd {
             "peer-trusted-ca-file",
             "peer-crl-file");
 
-    /** The flags for the settings that have another name in a config file. */
+    /** Maps config file keys to flag names for the settings whose names differ. */
     private static final Map<String, String> CONFIG_FILE_FLAGS =
             Map.of("peer-allowed-cn", "peer-cert-allowed-cn", "peer-allowed-hostname", "peer-cert-allowed-hostname");
 
@@ -125,7 +126,7 @@ public final class StagingEtcd {
                 : new JoinSupport.SettingsChanged();
     }
 
-    /** Returns the settings that determine which member the data is for, and where the unit will look for it. */
+    /** Returns the settings that determine which member the data belongs to and where the unit expects the data. */
     private static List<Object> identity(EtcdSettings settings) {
         return List.of(
                 settings.name().value(),
@@ -214,7 +215,7 @@ public final class StagingEtcd {
             return ready;
         }
 
-        /** Returns the reason for an exit, or else the last message that etcd has logged. */
+        /** Returns the reason why etcd exited if it logged one, and otherwise its last log message. */
         String lastMessage() throws IOException {
             readOutput();
             return EtcdOutput.findExitReason(List.copyOf(lastLines)).orElse("no output");
@@ -222,8 +223,8 @@ public final class StagingEtcd {
 
         private void readOutput() throws IOException {
             byte[] buffer = new byte[MAX_LINE_BYTES];
-            // Output that arrives during this call is left for the next call, so that continuous output cannot block
-            // this one.
+            // Output that arrives during this call is left for the next call, so that continuous output cannot keep
+            // this loop running indefinitely.
             for (int remaining = output.available(); remaining > 0; ) {
                 int count = output.read(buffer);
                 remaining = count < 0 ? 0 : remaining - count;
@@ -247,7 +248,7 @@ public final class StagingEtcd {
             }
         }
 
-        /** Asks etcd to shut down, without waiting. */
+        /** Sends SIGTERM to etcd without waiting for it to exit. */
         void requestStop() {
             process.destroy();
         }

@@ -1,5 +1,5 @@
 /**
- * Operations that replace the local member or its whole cluster. They plug into the engine as
+ * Operations that replace the local member or its whole cluster. They are registered with the operation engine as
  * {@link io.etcdagent.daemon.operation.ResumableProcedure}s, and they move old data aside instead of deleting it.
  *
  * <ul>
