@@ -90,7 +90,7 @@ class AgentWatchdogTest {
                 directory.resolve("state").toString(),
                 "ETCD_AGENT_HEALTH_INTERVAL",
                 "1",
-                // Nothing listens on this port, which must not prevent the agent from running.
+                // The agent must run even though nothing listens on this port.
                 "ETCD_AGENT_ENDPOINT",
                 "http://127.0.0.1:1"));
         return ConfigReport.of(values, unit -> EtcdDiscovery.DiscoveryResult.unknown(List.of()));

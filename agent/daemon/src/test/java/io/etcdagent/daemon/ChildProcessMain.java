@@ -1,6 +1,6 @@
 package io.etcdagent.daemon;
 
-/** Runs the agent on a {@link ChildProcessPlatform}. The entry point for tests and the quickstart. */
+/** Runs the agent on a {@link ChildProcessPlatform}. Tests and the quickstart use this entry point. */
 public final class ChildProcessMain {
 
     private ChildProcessMain() {}

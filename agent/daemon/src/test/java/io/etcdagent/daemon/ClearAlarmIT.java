@@ -64,7 +64,7 @@ final class ClearAlarmIT {
     private static final long QUOTA = 12L << 20;
     private static final String VALUE = "x".repeat(400_000);
 
-    /** A multiple of the page size, so that little space is wasted. */
+    /** Slightly smaller than a multiple of the page size, so that little space is wasted. */
     private static final String SMALL_VALUE = "x".repeat(20_000);
 
     private final TestConnections connections = TestConnections.plain();
@@ -293,8 +293,8 @@ final class ClearAlarmIT {
         agent.start();
         agent.awaitReady();
         assertEquals("NOSPACE", alarms().get(0).alarm());
-        // The restarted agent cannot publish its free disk space during the alarm, so no other agent may defragment its
-        // member.
+        // The restarted agent cannot publish its free disk space during the alarm, so other agents must not defragment
+        // the restarted agent's member.
         assertTrue(clear(agents.get(2)).gates().stream().allMatch(gate -> gate.is(GateId.DISK_SPACE)));
         if (!alarms().isEmpty()) {
             assertEquals(OperationState.SUCCEEDED, clear(agent).state());

@@ -23,7 +23,7 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * An agent with two additions for tests. Its operations can be suspended at {@link FaultPoints}: before and after each
+ * An agent that supports fault injection. Its operations can be suspended at {@link FaultPoints}: before and after each
  * checkpoint, and before and after etcd is stopped or started. Its monotonic clock can be advanced.
  *
  * <p>The fault points are files in the directory of the control socket. The environment variable {@code
@@ -83,7 +83,7 @@ public final class FaultInjectingAgent {
             return new FakeTime(() -> System.nanoTime() + points.clockOffset().toNanos());
         }
 
-        /** Shortened so that tests can wait for a measurement. */
+        /** Returns a short interval so that tests can wait for a measurement. */
         @Override
         Duration nodeCheckInterval() {
             return Duration.ofSeconds(3);

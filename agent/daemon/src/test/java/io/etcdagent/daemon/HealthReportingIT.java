@@ -93,7 +93,7 @@ final class HealthReportingIT {
                 && !metrics.findAll("etcd_agent_quota_bytes").isEmpty();
     }
 
-    /** The member's own agent reports the cause. Its peers stay healthy and report only that it is unreachable. */
+    /** The local agent reports the cause. The peers stay healthy and report only that the member is unreachable. */
     @Test
     void killedMember_isReportedAsExternalChange(TestAgents agents) throws Exception {
         TestAgent victim = agents.followers().get(0);
@@ -167,7 +167,7 @@ final class HealthReportingIT {
             }
         });
 
-        // A start needs no quorum.
+        // Starting a member does not require a quorum.
         stoppedAgent.runToSuccess(OperationKind.START);
         crashedAgent.runToSuccess(OperationKind.START);
     }

@@ -39,8 +39,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Writes hostile values under the prefix of an agent that has the heap size of the release build, and then runs the
- * commands that the agent prints. The agent exits if it runs out of memory, and nothing restarts it.
+ * Writes malicious values under the agent's key prefix and then runs the cleanup commands that the agent prints. The
+ * agent has the heap size of the release build. If it runs out of memory, it exits and is not restarted.
  */
 @Tag("long")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
@@ -152,7 +152,7 @@ final class InvalidValuesIT {
     @Test
     void health_floodedHighWaterMarks_printsCommandThatKeepsMemberRecord() throws Exception {
         String prefix = PREFIX + "high-water/";
-        // The cached report may still list the learner of another test.
+        // The cached report may still list a learner that another test added.
         String key = prefix + agent.client().freshHealth().members().get(0).id();
         Etcdctl etcdctl = new Etcdctl(agent.endpoint());
         Supplier<List<String>> creation = () -> etcdctl.run("get", key, "-w", "fields")
@@ -202,7 +202,7 @@ final class InvalidValuesIT {
     }
 
     @Test
-    void log_forgedRollout_marksItsTextAsClaims() {
+    void log_forgedRollout_cannotForgeAuditLine() {
         String auditLine = "uid=1001 (someone) pid=1 role=operate POST /v1/operations -> 202";
         putRollout(ROLLOUT.replace("\"m\"", "\"" + auditLine + "\"").replace("r1", "r2"), "r2");
 

@@ -79,7 +79,7 @@ final class JoinIT {
         }
     }
 
-    /** The other cluster has no client data, so only its member list shows that it needs the member. */
+    /** The other cluster has no client data, so only its member list shows that the host is still in use. */
     @Test
     @Tag("long")
     void join_stoppedMemberOfAnotherCluster_isRefused() throws Exception {
@@ -200,7 +200,7 @@ final class JoinIT {
             TestAgent leader = agents.leader();
             TestAgent dead = agents.followers().get(0);
             TestAgent survivor = agents.followers().get(1);
-            // Leaves the disruption record behind.
+            // The stop leaves a disruption record in etcd.
             dead.runToSuccess(OperationKind.STOP);
             dead.terminate();
             String peerUrl = "http://" + dead.endpoint().getHost() + ":2380";
@@ -262,7 +262,7 @@ final class JoinIT {
         }
     }
 
-    /** On loopback, connections come from 127.0.0.1, which the peers look for in the certificate. */
+    /** Loopback connections originate from 127.0.0.1, so the peers require that address in the certificate. */
     @Test
     @Tag("long")
     void join_peerTlsAndNoData_requiresAcceptedCertificate(@TempDir Path directory) throws Exception {

@@ -43,7 +43,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * Fuzzes every value under the agents' prefix. A value must either be usable, or be rejected with a short message that
- * does not quote it.
+ * does not include the value.
  */
 final class KeySpaceFuzzTest {
 
@@ -59,7 +59,7 @@ final class KeySpaceFuzzTest {
     private static final Pattern MESSAGE = Pattern.compile("[\\x20-\\x7e]{1,200}");
     private static final String MARKER = "untrusted";
 
-    /** Matches a JSON string, a number, or an array or object without nested ones. */
+    /** Matches a JSON string, a number, or a non-nested array or object. */
     private static final Pattern TOKEN =
             Pattern.compile("(?=(\"[^\"]*\"(?=[:,}\\]])|(?<=:)-?\\d+|\\[[^\\[\\]]*]|\\{[^{}]*}))");
 

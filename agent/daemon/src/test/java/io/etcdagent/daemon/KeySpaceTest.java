@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 
-/** Tests how each key is read if a newer agent has written it. */
+/** Tests reading values that were written by a newer version of the agent. */
 class KeySpaceTest {
 
     private static final String PREFIX = "/etcd-agent";
@@ -32,7 +32,7 @@ class KeySpaceTest {
             """;
 
     /**
-     * A value as version 0.1.0 writes it. Later versions must still be able to read it.
+     * A value in the format of version 0.1.0. Later versions must still be able to read it.
      *
      * @param affectsSafety whether an unknown field must be rejected
      */

@@ -143,7 +143,7 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /** A second copy of the wiring could drift from the one that the simulation tests. */
+    /** Duplicated wiring could diverge from the wiring that the simulation tests. */
     @Test
     void coreComponents_areConstructedOnlyByAgentCore() {
         Set<Class<?>> components = Set.of(
@@ -162,7 +162,7 @@ class LayersTest {
                 .and()
                 .doNotBelongToAnyOf(components.toArray(Class<?>[]::new))
                 .and()
-                // Tests the lock in isolation, without an agent.
+                // This class tests the lock in isolation, without an agent.
                 .haveNameNotMatching(".*\\.RestartLockSimulationTest.*")
                 .should()
                 .callConstructorWhere(describe(
@@ -217,7 +217,7 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /** Keeps the client library small. */
+    /** This rule keeps the client library small. */
     @Test
     void protocolModule_doesNotDependOnDaemon() {
         noClasses()

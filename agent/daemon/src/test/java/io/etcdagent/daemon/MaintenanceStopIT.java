@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.function.Executable;
 
-/** Tests stopping a member for maintenance, and the reboot lock. */
+/** Tests maintenance stops and the reboot lock. */
 @ExtendWith(SharedClusterExtension.class)
 final class MaintenanceStopIT {
 
@@ -51,7 +51,7 @@ final class MaintenanceStopIT {
         assertEquals(stopId, record.operation());
         assertEquals(Phase.HOOK, record.phase());
 
-        // Refused rather than queued, because a restart long after the request would surprise the operator.
+        // The request is refused rather than queued, because the operator would not expect a delayed restart.
         AgentProblemException refusal =
                 assertThrows(AgentProblemException.class, () -> peer.submit(OperationKind.RESTART));
         assertEquals(409, refusal.problem().status());
@@ -71,7 +71,7 @@ final class MaintenanceStopIT {
     }
 
     /**
-     * Simulates etcd being started by a reboot or a package upgrade: without its checkpoint, the test agent starts etcd
+     * Simulates etcd being started by a reboot or a package upgrade. Without its checkpoint, the test agent starts etcd
      * at startup.
      */
     @Test

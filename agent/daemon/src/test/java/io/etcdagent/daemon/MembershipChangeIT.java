@@ -153,7 +153,7 @@ final class MembershipChangeIT {
             assertTrue(memberList(other).contains(firstUrl));
             agents.awaitIdle();
 
-            // Only the restart is missing if the member list was updated earlier.
+            // If the member list is already up to date, the operation only restarts etcd.
             long firstPid = target.etcd().orElseThrow().pid();
             String memberId =
                     Objects.requireNonNull(target.client().health().node().memberId());

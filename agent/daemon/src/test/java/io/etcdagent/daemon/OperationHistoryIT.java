@@ -64,7 +64,7 @@ final class OperationHistoryIT {
         assertEquals(etcdPid, agent.etcd().orElseThrow().pid());
         agent.start();
 
-        // The member has not responded to the new agent yet. The request waits for that, so clients need not retry.
+        // The request blocks until etcd has responded to the new agent, so clients do not need to retry.
         assertEquals(
                 OperationState.SUCCEEDED,
                 agent.awaitResult(agent.submit(dryRun("after restart"))).state());
@@ -136,7 +136,7 @@ final class OperationHistoryIT {
         assertTrue(result.message().contains("its result is unknown"), result.message());
     }
 
-    /** A FIFO without a reader simulates a hanging disk: every write to it blocks. */
+    /** Simulates a hung disk with a FIFO that has no reader, so every write blocks. */
     @Test
     void restart_historyWriteHangs_isNotDelayed() throws Exception {
         points.arm("check.after");

@@ -124,7 +124,7 @@ final class RebuildIT {
         }
     }
 
-    /** The quorum is lost after the recovery has removed this node's member and blocked its start. */
+    /** The quorum is lost after the recovery has removed this node's member and blocked etcd from starting. */
     @Test
     @Tag("long")
     void rebuild_recoveryLostQuorum_usesRecoverySnapshot() throws Exception {
@@ -289,7 +289,7 @@ final class RebuildIT {
         first.start();
         second.restoreEtcdBinary();
         second.restart();
-        Await.until("the quorum is back", TIMEOUT, () -> readValue(first).equals("a value"));
+        Await.until("the quorum is restored", TIMEOUT, () -> readValue(first).equals("a value"));
         new Etcdctl(first.endpoint()).run("put", "/kept", "acknowledged later");
         first.terminate();
         Files.move(savedCheckpoint, checkpointFile, StandardCopyOption.REPLACE_EXISTING);

@@ -193,7 +193,7 @@ final class RecoverIT {
         target.awaitResponding();
     }
 
-    /** The operator may have replaced the host, so it must not add itself again. */
+    /** The operator may have replaced the host, so the agent must not add its member again. */
     @Test
     @Tag("long")
     void recover_newMemberRemovedWhileAgentDown_failsAndCanBeRepeated() throws Exception {
@@ -279,7 +279,7 @@ final class RecoverIT {
         assertEquals(OperationState.FAILED, result.state());
         assertTrue(result.message().contains("differs from that of the other members"), result.message());
         agents.awaitIdle();
-        // Only an old revision differs, and compaction removes that on every member.
+        // After this write, only an old revision differs. Compaction removes that revision on every member.
         leader.run("put", "/changed", "new value");
         leader.run("compact", String.valueOf(leader.revision()));
         Await.until("the hashes match", TIMEOUT, () -> hashes().size() == 1);
@@ -290,7 +290,10 @@ final class RecoverIT {
         return (bytes.length() - bytes.replace(MARKER_VALUE, "").length()) / MARKER_VALUE.length();
     }
 
-    /** Takes effect while etcd runs, because bbolt maps the file into memory and has no page checksums. */
+    /**
+     * Corrupts the values in place. A running etcd reads the change, because bbolt maps the file into memory and has no
+     * page checksums.
+     */
     private static void corruptMarkers(Path databaseFile) throws IOException {
         String bytes = Files.readString(databaseFile, StandardCharsets.ISO_8859_1);
         try (FileChannel file = FileChannel.open(databaseFile, StandardOpenOption.WRITE)) {

@@ -57,7 +57,8 @@ final class RestartHookIT {
         String operationId = agent.client().operations().operations().get(0).id();
         List<OperationEvent> events = agent.follow(operationId);
         assertTrue(events.stream().anyMatch(event -> "reseed: working".equals(event.output())));
-        // Observers can read the view, and the rollout copies it to etcd.
+        // The operation view must not contain hook output, because observers can read the view and the rollout copies
+        // it to etcd.
         assertTrue(
                 events.stream().noneMatch(event -> event.operation().toString().contains("working")));
         // The repaired hook verifies that etcd is down while it runs.

@@ -37,7 +37,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests rollouts with a hook against a client that writes to the agents' keys with etcdctl. */
+/** Tests that a client cannot trigger a rollout hook by writing to the agents' keys with etcdctl. */
 @ExtendWith(SharedClusterExtension.class)
 final class RolloutAuthorizationIT {
 
@@ -174,13 +174,13 @@ final class RolloutAuthorizationIT {
         assertEquals(RolloutState.PAUSED, forge(rollout.id(), initial).state());
         assertHookRanOn(first, second);
 
-        // The operator's resumption repeats only the hook that failed, although both members are now pending.
+        // Resuming the rollout repeats only the hook that failed, although both members are now pending.
         installHook(second, 0);
         first.client().resumeRollout(CURRENT);
         rollout.await(RolloutState.SUCCEEDED);
         assertHookRanOn(first, second, second);
 
-        // A writer can evict the rollout from the list of ended ones, but not from the ledger.
+        // An etcd client can evict the rollout from the list of finished rollouts, but not from the ledger.
         String replay = replace(read(rollout), "\"state\":\"succeeded\"", "\"state\":\"pending\"")
                 .replaceFirst("\"state\":\"pending\"", "\"state\":\"running\"");
         for (TestAgent agent : agents.all()) {
@@ -240,7 +240,7 @@ final class RolloutAuthorizationIT {
         assertHookRanOn();
     }
 
-    /** Sets the first member, which is running, to pending. */
+    /** Changes the first member's state from running to pending. */
     private void resetMember(RolloutTracker rollout) {
         String member = "\"name\":\"" + first.name() + "\",\"state\":";
         etcdctl.run(

@@ -132,7 +132,7 @@ final class RolloutControlIT {
         last.client().pauseRollout(changeRequest(null));
         assertRefused(() -> second.startRollout(secondRequest), "etcd-agentctl rollout abort");
         points.disarm();
-        rollout.await("the stopped member is back", first, view -> view.state() == RolloutMemberState.SUCCEEDED);
+        rollout.await("the stopped member is restarted", first, view -> view.state() == RolloutMemberState.SUCCEEDED);
         assertEquals(RolloutState.PAUSED, rollout.fetch().state());
         RolloutView aborted = second.client().abortRollout(changeRequest("postponed"));
 
@@ -154,7 +154,7 @@ final class RolloutControlIT {
 
         RolloutMemberView failedMember = RolloutTracker.memberView(first, paused);
         assertEquals(RolloutMemberState.FAILED, failedMember.state());
-        // Every client of etcd can read a rollout, so it must not quote etcd's log.
+        // Any etcd client can read a rollout, so the rollout must not contain etcd log lines.
         assertFalse(paused.toString().contains("--nosuch"), paused::toString);
         assertFalse(failedMember.gates().isEmpty());
         assertTrue(failedMember.gates().stream().noneMatch(GateView::passed), failedMember.toString());

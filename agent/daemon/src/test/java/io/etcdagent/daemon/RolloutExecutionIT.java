@@ -142,7 +142,7 @@ final class RolloutExecutionIT {
         points.arm("queue.after");
         RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         points.awaitReached();
-        // Takes the lock as "etcdctl lock" does.
+        // Acquire the lock in the same way as "etcdctl lock".
         Etcdctl etcdctl = new Etcdctl(last.endpoint());
         String lease = etcdctl.run("lease", "grant", "300").split(" ", 3)[1];
         etcdctl.run("put", "--lease=" + lease, "/etcd-agent/lock/restart/" + lease, "");

@@ -30,7 +30,7 @@ final class StartVerificationIT {
         return OperationRequest.of(kind).withReason("a test").withSettleSeconds(0.0);
     }
 
-    /** A single member has no peers to compare with, only its own state before the stop. */
+    /** A single member has no peers, so verification compares it with its own state before the stop. */
     @Test
     void restart_hookRestoresOlderData_failsVerification() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(1))) {

@@ -74,7 +74,8 @@ class TlsListenerLoadIT {
             List<Closeable> idleConnections = new ArrayList<>();
             try {
                 for (int i = 0; i < IDLE_CONNECTIONS; i++) {
-                    // Every fourth client never starts its handshake. More would delay the other clients by 10 s.
+                    // Every fourth client never starts its handshake. A higher ratio would delay the other clients by
+                    // 10 s.
                     idleConnections.add(
                             i % 4 == 0
                                     ? new Socket(address.getAddress(), address.getPort())

@@ -14,7 +14,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @ExtendWith(SharedClusterExtension.class)
 final class OpenApiIT {
 
-    /** Skipped, because the response never ends. */
+    /** This route is skipped because its response never ends. */
     private static final String WATCH_ROUTE = "GET /v1/watch";
 
     private final OpenApiSpec spec = new OpenApiSpec();

@@ -153,7 +153,7 @@ public final class OpenApiSpec {
                     .forEach(name -> assertEquals(
                             request.isDryRun() && name.equals("Location"),
                             actual.header(name.toLowerCase(Locale.ROOT)).isEmpty(),
-                            () -> "whether the response to " + request + " lacks the header " + name));
+                            () -> "missing or unexpected header " + name + " in the response to " + request));
         }
         if (type.endsWith("json")) {
             String schema =

@@ -114,7 +114,7 @@ public final class Samples {
         return node(verdict, unit, Duration.ofMillis(12), stale);
     }
 
-    /** Returns a node health whose latest check has the given age. */
+    /** Returns a {@code NodeHealth} whose latest check has the given age. */
     public static NodeHealth node(Verdict verdict, UnitView unit, Duration age, boolean stale) {
         return new NodeHealth(
                 "7c37f7dc10558fae",

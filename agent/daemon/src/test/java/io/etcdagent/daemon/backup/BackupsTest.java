@@ -24,7 +24,10 @@ import java.util.OptionalInt;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/** m1 is the leader in all clusters. {@code BackupSimulationTest} verifies that the agents follow the ranking. */
+/**
+ * Tests backup ranking and requests. m1 is the leader in all clusters. {@code BackupSimulationTest} verifies that the
+ * agents follow the ranking.
+ */
 class BackupsTest {
 
     private static final OptionalInt INELIGIBLE = OptionalInt.empty();
@@ -75,7 +78,7 @@ class BackupsTest {
         }
     }
 
-    /** If the two requests were merged, a client would receive the result of a request that it did not make. */
+    /** If the two requests were merged, a client would receive the result of the wrong type of request. */
     @Test
     void submit_otherRequestTypeRunning_isRefused() throws Exception {
         for (boolean verify : new boolean[] {true, false}) {

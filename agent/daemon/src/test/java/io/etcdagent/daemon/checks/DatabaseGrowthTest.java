@@ -45,7 +45,7 @@ class DatabaseGrowthTest {
     }
 
     @Test
-    void compaction_stopsBeingCompacted_warnsAfterThreshold() {
+    void compaction_noLongerCompacted_warnsAfterThreshold() {
         LongUnaryOperator compactedForTenHours = minute -> 1 + Math.min(minute / 60, 10);
 
         assertEquals(CheckState.OK, state(Check.COMPACTION, 34, DatabaseGrowthTest::slowGrowth, compactedForTenHours));

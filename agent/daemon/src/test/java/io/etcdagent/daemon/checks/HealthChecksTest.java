@@ -57,7 +57,7 @@ class HealthChecksTest {
                 checkCase(Check.DISK_FREE, node().disk(10_000 * MIB, 900 * MIB), WARNING, "(9%, threshold 10%)"),
                 checkCase(Check.DISK_FREE, node().disk(10_000 * MIB, 1000 * MIB), OK, "(10%, "),
                 // The disk with less than two WAL segments free is reported, although the other disk has a lower
-                // percentage.
+                // percentage of free space.
                 checkCase(
                         Check.DISK_FREE,
                         node().disk(200 * MIB, 127 * MIB).disk(10_000 * MIB, 900 * MIB),
@@ -163,7 +163,7 @@ class HealthChecksTest {
                         "75% on m2 (8000000000000002): 300.0 MiB of 400.0 MiB"),
                 checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
                 checkCase(Check.FRAGMENTATION, node().dbSize(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
-                // etcd 3.3 reports a size in use of 0.
+                // etcd 3.3 always reports dbSizeInUse as 0.
                 checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 0), OK, "No member reports"),
                 checkCase(Check.RAFT_LAG, node().applied(2, 5000, 4000), OK, "1000 entries"),
                 checkCase(

@@ -61,7 +61,7 @@ final class NodeFixture {
         return this;
     }
 
-    /** Sets the commit index of all members, and the applied index of one. */
+    /** Sets the commit index of all members, and the applied index of the given member. */
     NodeFixture applied(int memberNumber, long committed, long applied) {
         cluster.committed(committed).applied(memberNumber, applied);
         return this;

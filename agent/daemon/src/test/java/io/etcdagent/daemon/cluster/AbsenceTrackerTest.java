@@ -42,7 +42,7 @@ class AbsenceTrackerTest {
     }
 
     @Test
-    void update_signOfLife_restartsClock() {
+    void update_hostAlive_resetsAbsenceTimer() {
         update(0, withHostDown());
         update(10, ClusterFixture.of(3).unreachable(3, Liveness.ALIVE));
         assertEquals(Map.of(), update(20, withHostDown()));

@@ -97,7 +97,7 @@ class ClusterProbeIT {
         return member.metric("grpc_server_handled_total", "") - before;
     }
 
-    /** Retries until there is exactly one reason, since an election or a stalled member briefly adds a second. */
+    /** Retries until there is exactly one reason, since an election or a stalled member can briefly add another. */
     private static ClusterView awaitSingleReason(Callable<ClusterView> probe) {
         return Await.until(
                 "exactly one reason is reported",

@@ -14,7 +14,10 @@ import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-/** The local member is m1. A sample has one character per member: + connected, ? without a leader, - no response. */
+/**
+ * Tests flap detection with m1 as the local member. A sample has one character per member: '+' (connected), '?' (no
+ * leader) or '-' (no response).
+ */
 class FlapDetectorTest {
 
     private final FlapDetector detector = new FlapDetector();

@@ -27,7 +27,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests that a record in etcd has an effect only while it exists, and that an agent's own findings do not need one. */
+/**
+ * Tests that a forged record in etcd has no effect after it is deleted, and that data loss detected by an agent is
+ * still reported after the records are deleted.
+ */
 @Tag("long")
 @ExtendWith(SharedClusterExtension.class)
 class ForgedMarksIT {
@@ -71,7 +74,7 @@ class ForgedMarksIT {
     /** The third member has no agent. */
     @ParameterizedTest
     @ValueSource(ints = {0, 2})
-    void evaluate_forgedLostWrites_endWithTheirKey(int member) throws Exception {
+    void evaluate_forgedLostWrites_isClearedWhenKeyIsDeleted(int member) throws Exception {
         put(id(member), lostWrites(id(member)));
         assertAllReportLostWrites();
         restartNode(1);
@@ -82,7 +85,7 @@ class ForgedMarksIT {
     }
 
     @Test
-    void evaluate_forgedRollback_endsWithItsKey() throws Exception {
+    void evaluate_forgedRollback_isClearedWhenKeyIsDeleted() throws Exception {
         put(id(0), record(id(0), LOW_MARK, "\"rollbacks\":[" + loss(id(0)) + "]"));
         assertAllReportRollback();
 
@@ -92,7 +95,7 @@ class ForgedMarksIT {
     }
 
     @Test
-    void evaluate_forgedMark_endsWithItsKey() throws Exception {
+    void evaluate_forgedMark_isClearedWhenKeyIsDeleted() throws Exception {
         put(id(0), record(id(0), HIGH_MARK, "\"rollbacks\":[]"));
         assertAllReportRollback();
 
@@ -120,7 +123,7 @@ class ForgedMarksIT {
     }
 
     @Test
-    void evaluate_realLossDuringForgedOne_outlivesForgedKey() throws Exception {
+    void evaluate_realAndForgedLoss_keepsRealLossWhenKeyIsDeleted() throws Exception {
         put(id(2), lostWrites(id(2)));
         assertAllReportLostWrites();
         detectRealLoss();
@@ -148,7 +151,7 @@ class ForgedMarksIT {
     }
 
     @Test
-    void evaluate_acceptanceWithMaximumGeneration_doesNotPreventLaterOnes() throws Exception {
+    void evaluate_acceptanceWithMaximumGeneration_doesNotBlockLaterAcceptances() throws Exception {
         put("accepted", acceptance(Long.MAX_VALUE));
         assertNoLoss();
         restartNode(1);
@@ -160,7 +163,7 @@ class ForgedMarksIT {
         assertNoLoss();
     }
 
-    /** Makes the first agent remember a position that the cluster has not reached. */
+    /** Sets the first agent's persisted cluster mark to an index that the cluster has not reached. */
     private void detectRealLoss() throws Exception {
         Path file = directory.resolve("agent0/high-water.json");
         Files.writeString(

@@ -291,7 +291,7 @@ class HealthMonitorIT {
         return unit(new AtomicInteger());
     }
 
-    /** Returns a unit that counts the queries for its state. */
+    /** Returns a unit that counts state queries. */
     private static EtcdUnit unit(AtomicInteger queryCount) {
         return new FakeUnit(() -> {
             queryCount.incrementAndGet();

@@ -162,7 +162,7 @@ class HealthReporterTest {
     }
 
     @Test
-    void nextSteps_agentIsAddingLearner_leaveItAlone() {
+    void nextSteps_agentIsAddingLearner_doesNotSuggestPromotion() {
         ClusterFixture fixture = threeMembers().learner(4);
         assertEquals(List.of("etcdctl member promote " + id(4).hex()), unconditionalCommands(fixture));
 

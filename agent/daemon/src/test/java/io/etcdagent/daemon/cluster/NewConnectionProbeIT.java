@@ -102,7 +102,7 @@ class NewConnectionProbeIT {
                 && List.copyOf(view.peerTlsFailures().values()).equals(List.of(failure));
     }
 
-    /** Observes over the established connections, and opens new ones with a certificate from the given CA. */
+    /** Observes over the established connections, and opens new connections with a certificate from the given CA. */
     private ClusterView await(TestObserver observer, TestCertificates ca, Predicate<ClusterView> expected) {
         TlsFiles files = files(ca);
         Optional<ClientTls> tls = Optional.of(new ClientTls(files, System::nanoTime));

@@ -30,7 +30,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
 
     static final String KEY_PREFIX = "/test/high-water/";
 
-    /** The detector ignores a long log, which a shared cluster may have. */
+    /** Truncates the log, because the detector ignores long logs and a shared cluster's log may be long. */
     private static final int STARTUP_LINES = 1000;
 
     private final EtcdProcess member;

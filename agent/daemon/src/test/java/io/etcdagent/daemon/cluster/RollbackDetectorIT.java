@@ -69,7 +69,7 @@ class RollbackDetectorIT {
         assertNoRollbackAfterCrashes(cluster, 24);
     }
 
-    /** Kills one member and its agent per round, and all of them every third round. */
+    /** Kills one member and its agent per round, and all members and agents every third round. */
     private void assertNoRollbackAfterCrashes(LocalCluster cluster, int rounds) throws Exception {
         createNodes(cluster);
         try (Workload writers = Workload.start(cluster.endpoints(), 4)) {
@@ -145,7 +145,8 @@ class RollbackDetectorIT {
             }
             victim.member().kill();
             disk.restore();
-            // Restart the others, because a leader that remembers the member's progress would make it panic.
+            // Restart the other members. Otherwise, the leader's stale match index would make the restored member
+            // panic.
             for (RollbackDetectorFixture otherNode : List.of(nodes.get(0), nodes.get(2))) {
                 otherNode.member().kill();
             }

@@ -239,8 +239,8 @@ class RollbackDetectorTest {
     }
 
     /**
-     * Log lines from etcd 3.5.16 and 3.6; 3.4.23 with zap; 3.3.25 with the default logger; that logger
-     * under systemd; 3.4.23 with the default logger; and 3.7 with the console format.
+     * The log lines come from etcd 3.5.16 and 3.6, 3.4.23 (zap), 3.3.25 (default logger), the default logger under
+     * systemd, 3.4.23 (default logger) and 3.7 (console format), in that order.
      */
     @ParameterizedTest
     @ValueSource(

@@ -110,7 +110,7 @@ class UnitHistoryTest {
         assertEquals(ExternalChangeKind.STOPPED, stop.kind());
         assertEquals(Optional.of(stop), restarted.externalChange());
         restarted.update(active("C"));
-        assertEquals(ExternalChangeKind.RESTARTED, kind(restarted), "only the first start is the agent's");
+        assertEquals(ExternalChangeKind.RESTARTED, kind(restarted), "only the first start is attributed to the agent");
     }
 
     @Test

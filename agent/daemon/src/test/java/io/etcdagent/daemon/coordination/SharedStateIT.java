@@ -155,7 +155,7 @@ final class SharedStateIT {
         Await.until("the value is cached again", TIMEOUT, this::readFromCache, "one"::equals);
     }
 
-    /** Without backoff, an agent with a wrong password would make etcd check it several times per second. */
+    /** Without backoff, an agent with a wrong password would try to authenticate several times per second. */
     @Test
     void poll_etcdUnreachable_backsOffExponentially() {
         List<Duration> delays = new CopyOnWriteArrayList<>();

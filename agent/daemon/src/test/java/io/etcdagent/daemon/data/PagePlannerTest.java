@@ -118,7 +118,7 @@ class PagePlannerTest {
      * quadratic time.
      */
     @Test
-    void scan_largeRange_keepsEtcdCountingLinear() {
+    void scan_largeRange_countsKeysInLinearTime() {
         for (String keyFormat : List.of("/bench/%09d", "/registry/pods/ns-%04d/pod-%d")) {
             NavigableSet<byte[]> store = new TreeSet<>(Arrays::compareUnsigned);
             for (int i = 0; i < 20_000; i++) {

@@ -194,7 +194,7 @@ class SnapshotFileIT {
         assertRejected("the meta page lists ", withValidDigest(Optional.empty()));
     }
 
-    /** Sends only the given content, or else etcd's first chunk, followed by the matching digest. */
+    /** Sends the given content (or etcd's first chunk if none is given), followed by the matching digest. */
     private static UnaryOperator<SnapshotReceiver> withValidDigest(Optional<byte[]> content) throws Exception {
         MessageDigest digest = MessageDigest.getInstance("SHA-256");
         boolean[] sent = {false};

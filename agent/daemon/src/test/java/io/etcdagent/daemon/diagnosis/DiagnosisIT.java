@@ -114,7 +114,7 @@ final class DiagnosisIT {
     private void runScenario(FailureScenario scenario) throws Exception {
         FaultyCluster fixture = acquireCluster(scenario);
         ExpectedOutcome outcome = scenario.outcome();
-        // After a failure, the member may have rejoined, and restoring its backup would roll it back.
+        // If the scenario fails, the member may have rejoined, and restoring its backup would roll it back.
         boolean reusable = false;
         try {
             scenario.fault().inject(fixture);
@@ -129,7 +129,7 @@ final class DiagnosisIT {
         }
     }
 
-    /** Returns whether the cluster can be reused for the next scenario. */
+    /** Resets the cluster and returns whether it can be reused for the next scenario. */
     private static boolean tryReset(FaultyCluster cluster) {
         try {
             cluster.reset();

@@ -695,7 +695,7 @@ final class DiagnosisTest {
         assertTrue(
                 steps(assertFindings(List.of(STRAY_MEMBER), strayMember)).contains("recover --override data-unusable"));
 
-        // If the recorded cluster has no quorum, the local data may be the copy to keep.
+        // If the recorded cluster has no quorum, the local data may be the only usable copy.
         DiagnosisReport diagnosis =
                 Diagnosis.of(strayMember.cluster(DiagnosisTest::loseQuorum).evidence());
         assertEquals(CLUSTER_ID_MISMATCH.wireName(), cause(diagnosis).id());

@@ -247,7 +247,7 @@ final class DiskReaderTest {
         assertEquals(RecoveryAdvice.OPERATOR_DECISION, adviceAfterRemoval(cluster -> {}));
     }
 
-    /** In the database file of etcd 3.5.16, a member that has joined or was recovered remains a learner. */
+    /** The database file of etcd 3.5.16 still lists a joined or recovered member as a learner after its promotion. */
     @Test
     void diagnose_forkOfPromotedLearners_requiresDecision() throws IOException {
         writeWal();
@@ -414,7 +414,7 @@ final class DiskReaderTest {
                 DiagnosisId.PORT_IN_USE,
                 "",
                 diagnose(failedAt(afterChange), Map.of(), unit(settings, logLine("fatal", afterChange, error))));
-        // The unit's state may be newer than the line, for example after systemctl reset-failed.
+        // The unit's state may be newer than the log line, for example after systemctl reset-failed.
         assertFinding(
                 DiagnosisId.CHANGED_SINCE_EXIT,
                 ".*etcd.env changed",
@@ -512,7 +512,10 @@ final class DiskReaderTest {
         void run() throws IOException;
     }
 
-    /** A frozen clock that runs the action halfway through the read. The reader polls the clock before each record. */
+    /**
+     * Acts as a frozen clock and runs the action halfway through the read. The reader polls the clock before each
+     * record.
+     */
     private long runMidRead(IoAction action) {
         clockReads++;
         if (clockReads == LAST_INDEX / 2) {

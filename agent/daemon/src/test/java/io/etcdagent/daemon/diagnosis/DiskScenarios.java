@@ -122,7 +122,8 @@ final class DiskScenarios {
 
     /**
      * Runs the member until it has acknowledged writes to the current leader. etcd panics on lost entries only if the
-     * leader remembers that the member had them. A leader that was elected while the member was down resends them.
+     * leader's match index for the member includes them. A leader that was elected while the member was down resends
+     * the entries.
      */
     private static void acknowledgeWrites(FaultyCluster cluster) throws EtcdException {
         FaultyMember member = cluster.faultyMember();
@@ -170,7 +171,8 @@ final class DiskScenarios {
         FaultyMember member = prepareWithWrites(cluster);
         ByteBuffer file =
                 ByteBuffer.wrap(Files.readAllBytes(member.databaseFile())).order(ByteOrder.LITTLE_ENDIAN);
-        // The last element of each leaf page, by key. An element consists of flags, offset, key size and value size.
+        // Collect the last element of each leaf page by key. An element consists of flags, offset, key size and value
+        // size.
         TreeMap<String, List<Integer>> lastElements = new TreeMap<>();
         for (int page = 2 * PAGE_SIZE; page < file.limit(); page += PAGE_SIZE) {
             boolean leaf = file.getShort(page + 8) == 2;

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Fuzzes everything that interprets etcd's log. */
+/** Fuzzes all code that parses etcd's log. */
 final class EtcdLogFuzzTest {
 
     private static final Pattern CONTROL_CHARACTER = Pattern.compile("\\p{C}");
@@ -51,8 +51,8 @@ final class EtcdLogFuzzTest {
     @ParameterizedTest
     @ValueSource(
             strings = {"\\\"", "\"", "{\"a\":\"", "tls: ", "directory ", "a.go:1 ", "recognized environment variable "})
-    void longLines_areDiagnosedInTime(String unit) {
-        String filler = unit.repeat(500_000 / unit.length());
+    void longLines_areDiagnosedInTime(String fragment) {
+        String filler = fragment.repeat(500_000 / fragment.length());
 
         assertTimeoutPreemptively(Duration.ofSeconds(30), () -> {
             for (String header :

@@ -27,7 +27,7 @@ record ExpectedOutcome(Set<Integer> exitStatuses, Pattern outputPattern, Optiona
         return new ExpectedOutcome(Set.of(status), Pattern.compile(outputPattern), Optional.empty());
     }
 
-    /** Accepts another status, for cases where it depends on which part of etcd shuts down first. */
+    /** Accepts an additional exit status. The status may depend on which part of etcd shuts down first. */
     ExpectedOutcome orExits(int status) {
         Set<Integer> statuses = new HashSet<>(exitStatuses);
         statuses.add(status);

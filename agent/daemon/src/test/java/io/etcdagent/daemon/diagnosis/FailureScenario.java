@@ -6,9 +6,9 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * A way to make a real etcd fail, with the expected outcome.
+ * A fault to inject into a real etcd, and the expected outcome.
  *
- * @param destructive whether the cluster is unusable afterwards
+ * @param destructive whether the cluster is unusable afterward
  */
 record FailureScenario(String name, ClusterKind kind, boolean destructive, Fault fault, ExpectedOutcome outcome) {
 
@@ -29,7 +29,7 @@ record FailureScenario(String name, ClusterKind kind, boolean destructive, Fault
         return new FailureScenario(name, kind, true, fault, outcome);
     }
 
-    /** Returns all scenarios, ordered so that those that can share a cluster are adjacent. */
+    /** Returns all scenarios, grouped by the cluster that they can share. */
     static List<FailureScenario> all() {
         return Stream.of(
                         DiskScenarios.all(),

@@ -153,7 +153,7 @@ final class FaultyCluster implements AutoCloseable {
                         >= connections.to(healthyMember).status(TIMEOUT).raftIndex());
     }
 
-    /** Transfers the leadership if the running faulty member is the leader, so that stopping it causes no election. */
+    /** Transfers leadership away from the running faulty member, so that stopping it does not cause an election. */
     void ensureFollower() throws EtcdException {
         if (faultyMember.member().isLeader()) {
             MemberId target = connections.to(healthyMember).status(TIMEOUT).memberId();

@@ -54,7 +54,7 @@ final class FaultyMember implements AutoCloseable {
     /**
      * Takes over a member of a test cluster.
      *
-     * @param member the member, which the caller must stop before starting this one
+     * @param member the member's original process, which must be stopped before {@link #start} is called
      * @param directory the directory for the agent's files
      */
     FaultyMember(EtcdProcess member, Path directory) {
@@ -62,7 +62,7 @@ final class FaultyMember implements AutoCloseable {
         this.directory = directory;
         this.defaultSettings = variables(member.command());
         this.settings.putAll(defaultSettings);
-        // The kernel kills etcd when the thread that started it exits, so it is started from a long-lived thread.
+        // The kernel kills etcd when its parent thread exits, so start etcd from a long-lived thread.
         this.launcher = Executors.newSingleThreadExecutor(task -> {
             Thread thread = new Thread(task, "faulty-member-launcher");
             thread.setDaemon(true);

@@ -26,7 +26,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests that a client of etcd cannot choose the diagnosis through text that etcd copies into its log. */
+/** Tests that an etcd client cannot influence the diagnosis through text that etcd copies into its log. */
 final class ForgedLogTest {
 
     private static final String ROLLBACK_PANIC = "panic: tocommit(10) is out of range [lastIndex(9)].";
@@ -76,7 +76,7 @@ final class ForgedLogTest {
         }
     }
 
-    /** journald splits a line after 48 KiB and removes trailing spaces, so a client chooses the text of a whole line. */
+    /** journald splits a line after 48 KiB and removes trailing spaces, so a client can forge a whole line. */
     @Test
     void diagnose_keySplitByJournald_isIgnored() throws IOException {
         String head = "{\"level\":\"warn\",\"msg\":\"failed to apply request\",\"request\":\"put:<key:\\\"";

@@ -17,7 +17,7 @@ final class MembershipScenarios {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final int ALTERNATE_PORT = 2390;
 
-    /** etcd logs both lines in sequence. */
+    /** etcd logs both of these messages, one after the other. */
     private static final String REMOVED =
             "the member has been permanently removed from the cluster|data-dir used by this member must be removed";
 
@@ -103,7 +103,7 @@ final class MembershipScenarios {
 
     private static void advertiseUnlistedUrl(FaultyCluster cluster) {
         FaultyMember member = prepareToJoin(cluster);
-        // etcd ignores this setting when it joins an existing cluster.
+        // etcd skips this check when it joins an existing cluster.
         member.set("initial-cluster-state", "new");
         member.set(
                 "initial-advertise-peer-urls", withAlternatePort(member.member().peerUrl()));
@@ -123,7 +123,7 @@ final class MembershipScenarios {
                 .filter(member -> member != cluster.healthyMember())
                 .findFirst()
                 .orElseThrow();
-        // If two members have the same ID, the leader sends to the one that connected last.
+        // If two members have the same ID, the leader sends its messages to the member that connected last.
         owner.stop();
         DataDirectorySnapshot copy = new DataDirectorySnapshot(
                 owner.dataDirectory(), cluster.faultyMember().dataDirectory().resolveSibling("data.peer"));

@@ -16,7 +16,7 @@ public final class ChildProcessDiscovery {
 
     private ChildProcessDiscovery() {}
 
-    /** Returns the member that etcd runs when it is started without flags in {@code workingDirectory}. */
+    /** Discovers the member settings for an etcd that is started without flags in {@code workingDirectory}. */
     public static EtcdDiscovery.DiscoveryResult discover(Path binary, Path environmentFile, Path workingDirectory) {
         Map<String, SourcedValue<String>> environment = new HashMap<>();
         try {

@@ -9,7 +9,7 @@ import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** etcd lets any client raise alarms for members that do not exist. */
+/** Tests a flood of alarms. etcd lets any client raise alarms for members that do not exist. */
 class AlarmFloodIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -139,7 +139,7 @@ class AuthenticationIT {
         etcdctl(member(), AS_ROOT, "user", "add", "monitor:secret");
         try (TestConnections agent = TestConnections.plain(login("monitor", "secret"))) {
             String message = assertDenied(agent.to(member())).getMessage();
-            // The user exists already.
+            // The user already exists.
             runSuggestedCommands(
                     member(), message.replace("etcdctl user add monitor; ", ""), "To grant access, run '", AS_ROOT);
 
@@ -178,7 +178,7 @@ class AuthenticationIT {
 
             restart();
             oldWatch.awaitError(TIMEOUT);
-            // A watch with the stale token fails immediately and makes the next watch log in.
+            // A watch with the stale token fails immediately, and the next watch logs in again.
             RecordingWatchListener newWatch = Await.until(
                     "the watch is re-established",
                     TIMEOUT,
@@ -284,7 +284,7 @@ class AuthenticationIT {
         }
     }
 
-    /** A login requires a quorum, but diagnosing its loss must not. */
+    /** A login requires a quorum, but the agent must be able to diagnose a loss of quorum. */
     @Test
     @Tag("long")
     void status_loginAndClientCertificate_needsNoQuorum() throws Exception {
@@ -326,8 +326,8 @@ class AuthenticationIT {
     }
 
     private static void assertWatchStarts(EtcdConnection connection) throws EtcdException {
-        // Connect first, so that the TLS handshake does not count against the short login timeout. This does not log
-        // in.
+        // Connect first, so that the TLS handshake does not count against the short login timeout. The status call does
+        // not log in.
         connection.status(TIMEOUT);
         RecordingWatchListener watch = new RecordingWatchListener();
         connection.watch("/etcd-agent/", watch);

@@ -9,7 +9,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Covers errors that the test etcd does not return. {@link AuthenticationIT} verifies the other remedies. */
+/**
+ * Covers errors that the etcd version under test does not return. {@link AuthenticationIT} verifies the other remedies.
+ */
 class CredentialsTest {
 
     private static final Credentials CREDENTIALS = new Credentials(

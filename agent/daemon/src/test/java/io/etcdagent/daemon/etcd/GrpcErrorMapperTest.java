@@ -114,7 +114,7 @@ class GrpcErrorMapperTest {
         assertEquals("no route to host (http://127.0.0.1:2379)", map(status).getMessage());
     }
 
-    /** A plaintext etcd just closes the connection on a TLS handshake, but other servers respond. */
+    /** A plaintext etcd closes the connection on a TLS handshake, but other servers may send a plaintext response. */
     @Test
     void map_nonTlsResponse_suggestsHttp() {
         Status status = Status.UNAVAILABLE.withCause(new NotSslRecordException("not an SSL/TLS record: 48545450"));

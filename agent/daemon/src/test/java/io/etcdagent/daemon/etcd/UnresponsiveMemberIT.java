@@ -25,7 +25,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests against members that are frozen, down, or have lost quorum. */
+/** Tests against members that are frozen, are down, or have lost quorum. */
 @ExtendWith(DisruptibleClusterExtension.class)
 class UnresponsiveMemberIT {
 
@@ -120,7 +120,7 @@ class UnresponsiveMemberIT {
         String rangeLabel = "grpc_method=\"Range\"";
         String unavailableLabel = "grpc_code=\"Unavailable\"," + rangeLabel;
         double unavailableBefore = survivor.metric("grpc_server_handled_total", unavailableLabel);
-        // Long enough to reach the server on a busy machine.
+        // The timeout is long enough for the request to reach the server on a busy machine.
         assertEquals(Kind.TIMEOUT, readErrorKind(connection, Duration.ofSeconds(1)));
         Await.until(
                 "the server has finished all reads",
@@ -151,7 +151,7 @@ class UnresponsiveMemberIT {
         member.start();
         // etcd serves /health slightly before it accepts client connections.
         Await.until("etcd accepts connections", TIMEOUT, () -> member.isHealthy() && isListening(member));
-        // A connection attempt from before etcd was listening may still be in flight and fail the next call.
+        // An earlier connection attempt may still be in flight and cause the next call to fail.
         AtomicInteger calls = new AtomicInteger();
         Await.until("a call succeeds", TIMEOUT, () -> {
             calls.incrementAndGet();

@@ -13,7 +13,7 @@ enum Fault {
 
     /** The agent is killed and its lease expires, so only the disruption record blocks other restarts. */
     AGENT_KILLED {
-        /** A restarted agent does not resume the operation. It only starts etcd if etcd is down. */
+        /** A restarted agent does not resume the operation. Its only action is to start etcd if etcd is down. */
         @Override
         Expectation expectation(InjectionPoint point) {
             return switch (point.stage()) {

@@ -13,12 +13,12 @@ import java.util.Set;
  */
 record FaultCase(Fault fault, InjectionPoint point, boolean leader) {
 
-    /** The number of random cases per run. Kept small, because the simulation covers many more combinations. */
+    /** The number of random cases per run. It is small because the simulation covers many more combinations. */
     private static final int RANDOM_CASE_COUNT = 2;
 
     /**
-     * The cases that always run: each fault at its most dangerous points, except where another integration or host test
-     * covers them.
+     * The cases that always run. They inject each fault at its most dangerous points, unless another integration or
+     * host test covers that case.
      */
     private static final Set<String> FIXED_CASES = Set.of(
             "move-leader.after/leader-moved/leader",

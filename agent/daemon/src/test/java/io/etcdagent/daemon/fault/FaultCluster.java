@@ -101,8 +101,8 @@ final class FaultCluster implements AutoCloseable {
     }
 
     /**
-     * Waits until all members serve linearizable reads, the record and the lock queue are gone, and all agents are
-     * ready.
+     * Waits until all members serve linearizable reads, the disruption record is removed, the lock queue is empty, and
+     * all agents are ready.
      */
     void awaitIdle() {
         for (TestAgent agent : all()) {

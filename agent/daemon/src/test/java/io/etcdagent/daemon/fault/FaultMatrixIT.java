@@ -19,7 +19,8 @@ import org.junit.jupiter.api.TestInstance;
 
 /**
  * Injects faults between the phases of a restart, with real agents and members. In every case, at most one member is
- * stopped at a time, no member stays down, no acknowledged write is lost, and neither lock nor record is left behind.
+ * stopped at a time, no member stays down, no acknowledged write is lost, and the restart lock and the disruption
+ * record are cleaned up.
  *
  * <p>The system property {@code faults} selects {@code some} cases, {@code all}, or one by name. {@code faults.seed} is
  * an arbitrary string, such as a commit hash, that determines the random part of {@code some}. The report is written to

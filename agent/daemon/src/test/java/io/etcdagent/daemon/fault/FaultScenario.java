@@ -188,7 +188,8 @@ final class FaultScenario {
     /**
      * Requests a restart of the peer's member, and returns empty if it is refused immediately.
      *
-     * <p>If the target's record exists and the target is not in the lock queue, the record must cause that refusal.
+     * <p>If the target has a disruption record but is not in the lock queue, the restart must be refused because of the
+     * record.
      */
     Optional<SubmittedOperation> restartPeer() {
         List<GateView> failedGates = new ArrayList<>();

@@ -20,9 +20,9 @@ enum InjectionPoint {
 
     /** The state of the member at an injection point. */
     enum Stage {
-        /** Running. The agent will recheck the gates before it stops the member. */
+        /** The member is running, and the agent will recheck the gates before stopping it. */
         RUNNING,
-        /** Running. The agent will stop the member without another check. */
+        /** The member is running, and the agent will stop it without another check. */
         PAST_RECHECK,
         DOWN,
         STARTED,

@@ -93,7 +93,7 @@ abstract class AbstractGatesTest {
                 .collect(Collectors.toCollection(TreeSet::new));
     }
 
-    /** Overrides every gate and asserts which ones are overridden and which ones pass without an override. */
+    /** Requests an override for every gate, and asserts which gates are overridden and which pass on their own. */
     void assertOverridden(Set<GateId> softGates, ClusterFixture cluster, Set<GateId> passingGates) {
         List<GateView> results = check(cluster, Set.of(GateId.values()));
         assertEquals(new TreeSet<>(softGates), select(results, GateView::overridden));

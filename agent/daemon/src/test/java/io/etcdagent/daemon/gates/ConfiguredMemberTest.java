@@ -67,7 +67,7 @@ class ConfiguredMemberTest {
                 MEMBER_2);
     }
 
-    /** Covers a host with a new disk whose cluster was rebuilt without it. */
+    /** Covers a host that has a new disk and was excluded when the cluster was rebuilt. */
     @Test
     void withFallbackId_unknownUnlistedMember_derivesUniqueId() {
         ConfiguredMember m3 = ClusterFixture.configured("m3", Optional.empty(), peerUrl(3));

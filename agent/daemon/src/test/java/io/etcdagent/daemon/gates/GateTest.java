@@ -29,7 +29,7 @@ class GateTest {
     }
 
     @Test
-    void summary_listsMostExplanatoryGateFirst() {
+    void summary_listsMostRelevantGateFirst() {
         GateView disruption = GateView.fail(GateId.NO_OTHER_DISRUPTION, "m2 is down.");
         assertEquals("one-leader: Two leaders.", Gate.summary(List.of(LEADER)));
         assertEquals(

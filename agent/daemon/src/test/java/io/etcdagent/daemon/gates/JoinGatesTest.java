@@ -88,7 +88,7 @@ final class JoinGatesTest {
     }
 
     @Test
-    void check_clusterWithoutLearners_fails() {
+    void check_learnersUnsupported_fails() {
         cluster.version(2, "3.3.27");
         assertFailed(GateId.CAN_ADD_LEARNER);
     }

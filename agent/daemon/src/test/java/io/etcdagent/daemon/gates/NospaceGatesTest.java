@@ -20,7 +20,7 @@ final class NospaceGatesTest {
                 failedGates(fullCluster().unreachable(2)));
     }
 
-    /** A snapshot that was saved during the alarm restores the alarm too. */
+    /** Restoring a snapshot that was saved while the alarm was active also restores the alarm. */
     @Test
     void check_afterRollback_passes() {
         assertEquals(List.of(), failedGates(fullCluster().lostWrites("lost writes")));

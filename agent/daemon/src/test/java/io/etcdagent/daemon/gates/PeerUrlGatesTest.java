@@ -22,7 +22,7 @@ final class PeerUrlGatesTest {
 
     private static final PreflightReport NEW_ADDRESS = preflight(9, true, Kind.PEER_URL_MISMATCH);
 
-    /** The description, the cluster, the preflight and the root causes of the refusal. */
+    /** Returns test cases: description, cluster, preflight report and expected root causes. */
     static Stream<Arguments> updates() {
         return Stream.of(
                 arguments("running on the old address", ClusterFixture.of(3), NEW_ADDRESS, ""),

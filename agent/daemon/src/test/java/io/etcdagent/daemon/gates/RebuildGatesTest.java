@@ -30,7 +30,7 @@ import java.util.OptionalLong;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-/** Each test varies one aspect of a surviving member that has the latest data and two dead peers. */
+/** By default, the local member has the latest data and both peers are dead. Each test varies one aspect. */
 class RebuildGatesTest {
 
     private ClusterFixture cluster =
@@ -127,7 +127,7 @@ class RebuildGatesTest {
         assertNull(assertHardFailure(GateId.NO_QUORUM).retryWith());
     }
 
-    /** Covers voters that reject the agent's credentials or only accept connections. */
+    /** Covers voters that reject the agent's credentials, or that accept connections but do not respond. */
     @Test
     void noQuorum_unresponsiveButRunningQuorum_fails() {
         peers = List.of(unresponsivePeer(ALIVE), unresponsivePeer(DEAD));

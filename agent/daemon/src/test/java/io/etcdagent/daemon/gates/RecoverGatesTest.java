@@ -305,7 +305,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 GateId.QUORUM_AFTER_STOP,
                 "m2 (8000000000000002) alone is not a quorum",
                 "run on m2: etcd-agentctl rebuild");
-        // The single voter is a quorum and can add this node.
+        // The single voter forms a quorum and can add this node.
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2).removed(1),
                 GateId.QUORUM_AFTER_STOP,

@@ -26,9 +26,9 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 final class RemovalGatesTest {
 
-    private static final Duration STALE = Duration.ofSeconds(30);
+    private static final Duration STALE_AGE = Duration.ofSeconds(30);
 
-    /** The description, the cluster, the member to remove and the root causes of the refusal. */
+    /** Returns test cases: description, cluster, member to remove and expected root causes. */
     static Stream<Arguments> removals() {
         return Stream.of(
                 arguments("dead, by name", ClusterFixture.of(3).unreachable(3), "m3", ""),
@@ -62,7 +62,7 @@ final class RemovalGatesTest {
                         "member-identified"),
                 arguments(
                         "no quorum",
-                        ClusterFixture.of(3).unreachable(2).unreachable(3).listAge(STALE),
+                        ClusterFixture.of(3).unreachable(2).unreachable(3).listAge(STALE_AGE),
                         "m3",
                         "cluster-reachable"),
                 arguments(

@@ -33,7 +33,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(600)
 final class HttpServerFuzzTest {
 
-    /** Matches a complete status line, so that one quoted in an error message is not counted. */
+    /** Matches only a complete status line, to avoid counting status lines that are quoted in error messages. */
     private static final Pattern STATUS = Pattern.compile("HTTP/1\\.1 ([0-9]{3}) [^\r\n]*\r\n");
 
     /** Sent by Netty in response to an Expect header. */

@@ -162,7 +162,7 @@ class MisbehavingClientsTest {
         assertTrue(sent < maxBytes, sent + " bytes were read");
     }
 
-    /** Netty's decoders ask for more input while a message is incomplete, even if reading is suspended. */
+    /** Netty's decoders request more input while a message is incomplete, even if reading is suspended. */
     @Test
     void requestInFlight_incompletePipelinedRequest_suspendsReading() {
         Executor stalled = task -> {};
@@ -216,7 +216,7 @@ class MisbehavingClientsTest {
             clients.get(i).send(RawClient.get("/livez")).readUntil("ok\n");
         }
         clients.get(0).send(RawClient.get("/v1/lock")).readUntil("queue");
-        // An incomplete request counts as idle.
+        // A connection with an incomplete request is considered idle.
         clients.get(1).send("GET /livez HTTP/1.1\r\nX: ");
 
         assertEquals(200, server.curl("http://localhost/livez").status());

@@ -50,7 +50,7 @@ public final class RawClient implements Closeable {
         return this;
     }
 
-    /** Sends until a write blocks for half a second or {@code maxBytes} is reached, and returns the bytes sent. */
+    /** Sends until a write blocks for half a second or {@code maxBytes} is reached, and returns the byte count. */
     public long sendUntilBlocked(String chunk, long maxBytes) throws IOException {
         byte[] bytes = chunk.getBytes(StandardCharsets.ISO_8859_1);
         long sent = 0;
@@ -64,7 +64,7 @@ public final class RawClient implements Closeable {
         return sent;
     }
 
-    /** Returns whether the server closes the connection. Detects this by a failing write, without reading. */
+    /** Writes until a write fails or the timeout expires, and returns whether the server closed the connection. */
     public boolean writeUntilDisconnected() throws IOException {
         long deadline = System.nanoTime() + TIMEOUT.toNanos();
         try (Selector sleeper = Selector.open()) {

@@ -86,7 +86,7 @@ class RouterTest {
     }
 
     @Test
-    void parameters_unknownOrOnPost_areRejected() {
+    void parameters_invalidOrSentWithPost_areRejected() {
         assertEquals("x9", send("GET", "/things?from=x&max=9").body());
         for (String query : List.of("from=x&from=y", "from", "=x", "max=10", "max=-1", "max=", "dryRun=true")) {
             assertEquals(400, send("GET", "/things?" + query).status(), query);

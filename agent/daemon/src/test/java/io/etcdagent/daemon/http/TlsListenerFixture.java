@@ -90,7 +90,7 @@ public final class TlsListenerFixture implements AutoCloseable {
         return new TlsListenerFixture(directory, TlsListener.Limits.defaults(), setup);
     }
 
-    /** Returns the given limits with different per-client limits. */
+    /** Returns the given HTTP limits with the specified handshake timeout and per-client limits. */
     static TlsListener.Limits limits(
             HttpServer.Limits http, Duration handshakeTimeout, int maxConnectionsPerClient, int maxStreamsPerClient) {
         return new TlsListener.Limits(
@@ -187,7 +187,7 @@ public final class TlsListenerFixture implements AutoCloseable {
         range.close();
     }
 
-    /** A CA shared by all tests, because running openssl takes longer than most of them. */
+    /** A CA shared by all tests, because running openssl takes longer than a typical test. */
     private static final class Pki {
         private static final Path DIRECTORY = newDirectory();
         private static final TestCertificates AUTHORITY = TestCertificates.create(DIRECTORY);

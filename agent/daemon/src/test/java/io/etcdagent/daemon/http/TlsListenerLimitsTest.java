@@ -104,7 +104,7 @@ class TlsListenerLimitsTest {
         assertTrue(response.contains(expectedMessage), response);
     }
 
-    /** Sends an incomplete ClientHello in records of one byte, which exceeds no limit of the TLS implementation. */
+    /** Sends an incomplete ClientHello in one-byte records, which stays within the limits of the TLS implementation. */
     @Test
     void handshake_tooMuchInput_isDisconnected() throws Exception {
         openWithLowLimits();
@@ -127,7 +127,7 @@ class TlsListenerLimitsTest {
         String body = "x".repeat(HttpServer.MAX_BODY_BYTES);
         String request = "GET /livez HTTP/1.1\r\nHost: agent\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
         TlsClient client = connect(client("operator"));
-        // In TLS 1.3, only a response shows that the server has finished the handshake too.
+        // In TLS 1.3, wait for a response to be sure that the server has also finished the handshake.
         client.send(LIVEZ).readUntil("ok\n");
 
         client.send(request.repeat(3) + TlsClient.get("/nowhere"));
@@ -271,7 +271,7 @@ class TlsListenerLimitsTest {
         }
     }
 
-    /** The stalled clients send nothing, or the start of a TLS record. */
+    /** The stalled clients send either nothing or the header of a TLS record. */
     @ParameterizedTest
     @ValueSource(ints = {0, 5})
     void stalledHandshakes_doNotBlockClientAtSameAddress(int byteCount) throws Exception {

@@ -59,8 +59,8 @@ public final class UnixListenerFixture implements AutoCloseable {
     }
 
     /**
-     * Returns limits with few connections, frequent heartbeats and no effective timeouts. The shutdown grace period is
-     * long enough for a test to detect a close that waits for it.
+     * Returns limits with few connections, frequent heartbeats and timeouts that do not expire during a test. The
+     * shutdown grace period is long enough for a test to detect whether {@code close} waits for it to elapse.
      */
     public static HttpServer.Limits longTimeouts() {
         return limits(MAX_CONNECTIONS, LONG_TIMEOUT, Duration.ofMillis(100));

@@ -168,7 +168,7 @@ class UnixListenerTest {
                 Runnable::run);
     }
 
-    /** Creates a socket file without a listener, as a crashed process would leave it. */
+    /** Creates a socket file without a listener, like the one that a crashed process leaves behind. */
     private static void createStaleSocket(Path path) throws IOException {
         try (ServerSocketChannel channel = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
             channel.bind(UnixDomainSocketAddress.of(path));

@@ -38,13 +38,13 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Runs passes of crash recovery with the disruption record in a real etcd. Each observation advances the clock. */
+/** Tests crash recovery with the disruption record stored in a real etcd. Each observation advances the clock. */
 @ExtendWith(SharedClusterExtension.class)
 class CrashRecoveryIT {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(30);
 
-    /** Equals the timeout of a pass, so that each pass ends after one observation. */
+    /** Equals the timeout of a reconciliation pass, so that each pass ends after one observation. */
     private static final Duration OBSERVATION_DURATION = Duration.ofSeconds(10);
 
     private static final Duration MINUTE = Duration.ofMinutes(1);
@@ -68,7 +68,7 @@ class CrashRecoveryIT {
         connections.close();
     }
 
-    /** systemd may still have a stop job queued, which only a start cancels. */
+    /** systemd may still have a stop job queued, and only a start request cancels that job. */
     @Test
     void reconcile_memberUnknownAndUnitActive_stillRequestsStart() throws Exception {
         simulateCrashDuringVerify();
@@ -117,7 +117,7 @@ class CrashRecoveryIT {
         assertEquals(3, unit.armTimes().size());
     }
 
-    /** Only the record shows that the member should be running, and systemd rejects the agent's starts. */
+    /** There is a disruption record but no checkpoint, and systemd rejects the agent's start requests. */
     @Test
     void reconcile_startRefused_letsTimerElapse() throws Exception {
         fixture.writeRecord(OperationKind.RESTART, Phase.START);
@@ -136,7 +136,7 @@ class CrashRecoveryIT {
         assertFalse(fixture.hasRecord());
         assertEquals(1, unit.disarmCount());
 
-        // The restart was aborted without a quorum, so its record was not removed.
+        // The restart was aborted while the cluster had no quorum, so its record was not removed.
         fixture.writeRecord(OperationKind.RESTART, Phase.START);
         simulateCrashDuringVerify();
         store.checkpoint = store.checkpoint.map(restart -> restart.afterUndo(OperationState.FAILED));
@@ -145,7 +145,7 @@ class CrashRecoveryIT {
         assertEquals(0, unit.startCount());
     }
 
-    /** systemd may still have a stop job queued, which only a start cancels. */
+    /** systemd may still have a stop job queued, and only a start request cancels that job. */
     @Test
     void reconcile_startRefused_keepsRecord() throws Exception {
         simulateCrash(OperationKind.RESTART, Phase.STOP);
@@ -168,7 +168,10 @@ class CrashRecoveryIT {
         assertFalse(fixture.hasRecord());
     }
 
-    /** The stop was refused without a quorum, so its record remains, and its checkpoint has since been replaced. */
+    /**
+     * The stop was refused while the cluster had no quorum, so its record remains. Its checkpoint has since been
+     * replaced.
+     */
     @Test
     void reconcile_stopOnlyInRecordAndEtcdRunning_removesRecord() throws Exception {
         fixture.writeRecord(OperationKind.STOP, Phase.STOP);
@@ -252,7 +255,7 @@ class CrashRecoveryIT {
         assertEquals(1, unit.startCount());
     }
 
-    /** The data may be corrupt, so the pending work must be of the kind that still allows a recovery. */
+    /** The data may be corrupt, so the pending work must not block a recovery. */
     @Test
     void reconcile_unhealthyAfterDefragmentation_allowsRecovery() throws Exception {
         simulateCrash(OperationKind.DEFRAGMENT, Phase.VERIFY);
@@ -326,7 +329,7 @@ class CrashRecoveryIT {
         assertEquals(0, unit.startCount());
     }
 
-    /** The host can shut down at any moment, and the record must exist when it does. */
+    /** The host can shut down at any moment, so the disruption record must remain in place. */
     @Test
     void reconcile_rebootPending_doesNotStartEtcd() throws Exception {
         store.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
@@ -372,10 +375,7 @@ class CrashRecoveryIT {
         assertFalse(fixture.hasRecord());
     }
 
-    /**
-     * If the record stayed incomplete, a script that requests the lock again would be refused until the lock is
-     * released.
-     */
+    /** If the record stayed incomplete, repeated requests for the lock would be refused until it was released. */
     @Test
     void reconcile_rebootLockWithIncompleteRecord_completesRecord() throws Exception {
         simulateCrash(OperationKind.REBOOT_LOCK, Phase.HOOK);
@@ -398,7 +398,7 @@ class CrashRecoveryIT {
         assertEquals(1, unit.startCount());
     }
 
-    /** The quorum may depend on this member, and {@code Maintenance} is the only pending work that accepts a start. */
+    /** The quorum may depend on this member, and a start is allowed only if the pending work is {@code Maintenance}. */
     @Test
     void reconcile_recoveryOfStoppedMemberWithoutQuorum_allowsStart() throws Exception {
         store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null)
@@ -454,7 +454,8 @@ class CrashRecoveryIT {
     }
 
     /**
-     * An operator replaced the member manually while the agent was down. The fake unit fails any attempt to stop etcd.
+     * An operator replaced the member manually while the agent was down. The fake unit rejects any attempt to stop
+     * etcd.
      */
     @Test
     void resumeRecovery_memberAlreadyReplaced_doesNotStopEtcd(@TempDir Path directory) throws Exception {

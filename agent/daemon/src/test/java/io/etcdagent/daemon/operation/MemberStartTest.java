@@ -23,7 +23,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests the wait for a member that has one minute to become healthy and must then stay healthy for ten minutes. */
+/** Tests waiting for a member that must become healthy within one minute and then stay healthy for ten minutes. */
 @Timeout(600)
 class MemberStartTest {
 
@@ -62,7 +62,7 @@ class MemberStartTest {
     }
 
     @Test
-    void startAndAwaitHealthy_observationBlockedDuringStart_repeatsItWithoutDelay() throws Exception {
+    void startAndAwaitHealthy_observationBlockedDuringStart_retriesImmediately() throws Exception {
         Duration startupTime = Duration.ofSeconds(2);
         ClusterObserver observer = () -> {
             if (now.compareAndSet(0, startupTime.toNanos())) {

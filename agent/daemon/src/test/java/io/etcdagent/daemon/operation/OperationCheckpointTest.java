@@ -52,7 +52,10 @@ class OperationCheckpointTest {
         assertEquals(NO_PHASES, matchingPhases(OperationKind.START, OperationCheckpoint::keepsMemberDown));
     }
 
-    /** A rebuild has no lock, so it moves the old data aside as late as possible. After that, it must complete. */
+    /**
+     * A rebuild holds no lock, so it moves the old data aside as late as possible. From then on, the rebuild must run
+     * to completion.
+     */
     @Test
     void isCommittedMembershipChange_fromRemoveOrMoveAsidePhase() {
         assertEquals(

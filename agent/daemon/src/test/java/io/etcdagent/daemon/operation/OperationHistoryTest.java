@@ -62,8 +62,8 @@ final class OperationHistoryTest {
     }
 
     /**
-     * Simulates an agent restart and returns the latest operation. Waits for all events, because on a slow disk the
-     * last ones are written after {@code close} returns.
+     * Simulates an agent restart and returns the latest operation. Waits for all events, because a slow disk can delay
+     * the final writes until after {@code close} returns.
      */
     private SavedOperation awaitSavedAfterRestart(OperationEvents events) {
         history.close();

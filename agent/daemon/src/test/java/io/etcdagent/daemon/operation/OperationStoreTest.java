@@ -37,7 +37,7 @@ class OperationStoreTest {
         }
     }
 
-    /** Treating such a file as "no operation is running" could leave a member down. */
+    /** Treating a malformed file as "no operation is running" could leave a member down. */
     @ParameterizedTest
     @ValueSource(strings = {"", "{\"version\":1,\"phase\":\"stop\"}", "\u00ff is not UTF-8"})
     void read_malformedFile_throwsWithRemedyAndKeepsFile(String content) throws Exception {

@@ -37,7 +37,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests request handling and the worker thread. The lock and the record are in a real etcd. */
+/** Tests request handling and the worker thread. The restart lock and disruption record are stored in a real etcd. */
 @ExtendWith(SharedClusterExtension.class)
 class OperationsIT {
 
@@ -109,7 +109,7 @@ class OperationsIT {
         }
     }
 
-    /** systemd may still have a stop job queued, which only a start cancels. */
+    /** systemd may still have a stop job queued, and only a start request cancels that job. */
     @Test
     void unlock_memberMayStillBeStopped_isRefused() throws Exception {
         TestEngine engine = fixture.newEngine(unit, this::observe, store, new SystemTime());
@@ -220,7 +220,7 @@ class OperationsIT {
         return operations;
     }
 
-    /** Starts an agent and waits for its first pass of crash recovery. The next pass is 15 seconds later. */
+    /** Starts an agent and waits for its first crash recovery pass. The next pass runs 15 seconds later. */
     private Operations startIdle(TestEngine engine) {
         Operations operations = engine.newOperations(directory);
         operations.start();

@@ -48,9 +48,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Tests the order of effects when a member is stopped and started, and the failures that prevent the stop. The lock and
- * the record are in a real etcd. The unit, timer, store and observer are fakes that record each call and fail on
- * demand.
+ * Tests the order of calls when a member is stopped and started, and the failures that prevent the stop. The restart
+ * lock and disruption record are stored in a real etcd. The unit, timer, store and observer are fakes that record each
+ * call and fail on demand.
  */
 @ExtendWith(SharedClusterExtension.class)
 final class RestartIT {
@@ -59,7 +59,7 @@ final class RestartIT {
 
     private final URI endpoint;
 
-    /** Advances only when a test advances it. */
+    /** The fake clock, which does not advance on its own. */
     private final AtomicLong now = new AtomicLong();
 
     /** The recorded calls, in order. */
@@ -84,7 +84,7 @@ final class RestartIT {
         this.endpoint = cluster.endpoints().get(0);
     }
 
-    /** Writes can be slow on a failing disk, so none happens between the final gate check and the start. */
+    /** Writes can be slow on a failing disk, so nothing is written between the final gate check and the start. */
     @Test
     void restart_writesNothingBetweenFinalCheckAndStart() throws Exception {
         OperationView result = restart();
@@ -143,7 +143,7 @@ final class RestartIT {
         assertEquals(Optional.empty(), remainingRecord);
     }
 
-    /** systemd may still have a stop job queued, which only a start cancels. */
+    /** systemd may still have a stop job queued, and only a start request cancels that job. */
     @Test
     void restart_stopFails_isRevertedByStart() throws Exception {
         failingCalls.add("stop");
@@ -168,7 +168,8 @@ final class RestartIT {
     }
 
     /**
-     * If the agent crashes between the checkpoint and the start, it must start the member instead of keeping it down.
+     * If the agent crashes between the checkpoint and the start, crash recovery must start the member instead of
+     * keeping it down.
      */
     @Test
     void start_writesCheckpointBeforeStartingEtcd() throws Exception {
@@ -268,9 +269,7 @@ final class RestartIT {
         Optional.ofNullable(callActions.remove(call)).ifPresent(Runnable::run);
     }
 
-    /**
-     * Observes three members, of which member 2 is the leader. The local member is reachable while its unit is running.
-     */
+    /** Observes a three-member cluster led by m2. The local member is reachable while its unit is running. */
     private HealthObservation observe(ScriptedUnit unit) {
         recordCall("observe");
         boolean isAlone = unit.invocation.get() > 1 && formsOwnCluster;

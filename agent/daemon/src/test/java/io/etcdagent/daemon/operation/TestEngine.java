@@ -33,7 +33,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
-/** The operation engine wired around a test's unit, observer and store, by default on a host without a data directory. */
+/** An operation engine that uses a test's unit, observer and store. By default, there is no data directory. */
 public final class TestEngine {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);

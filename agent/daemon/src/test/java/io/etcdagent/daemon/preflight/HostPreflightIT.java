@@ -66,7 +66,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Runs the preflight with a real etcd binary and a fake systemctl, next to a running member. */
+/** Runs the preflight with a real etcd binary and a fake systemctl while a member is running. */
 final class HostPreflightIT {
 
     private static final String ETCD = EtcdBinaries.etcd().toString();
@@ -340,14 +340,14 @@ final class HostPreflightIT {
                 "%s -force-new-cluster=T --max-wals 3",
                 "/bin/sh -c exec %s --force-new-cluster=true"
             })
-    void check_forceNewClusterFlag_isHarmful(String execStart) throws IOException {
+    void check_forceNewClusterFlag_isReported(String execStart) throws IOException {
         command = execStart.formatted(ETCD);
 
         assertFindings(FORCE_NEW_CLUSTER);
     }
 
     @Test
-    void check_forceNewClusterVariableOrKey_isHarmful() throws IOException {
+    void check_forceNewClusterVariableOrKey_isReported() throws IOException {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "false");
         assertFindings();
         variables.put("ETCD_FORCE_NEW_CLUSTER", "1");

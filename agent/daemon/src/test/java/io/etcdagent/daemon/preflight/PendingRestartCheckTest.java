@@ -100,7 +100,7 @@ final class PendingRestartCheckTest {
         start(execStart.split(" ", -1));
     }
 
-    /** Starts a new invocation, and waits until a change to a file would be dated after the start. */
+    /** Starts a new invocation, and waits until new file timestamps are later than the process start time. */
     private void start(String... argv) throws Exception {
         stop();
         ProcessBuilder builder = new ProcessBuilder(argv);
@@ -151,7 +151,7 @@ final class PendingRestartCheckTest {
         assertEquals(PendingRestart.NONE, check());
     }
 
-    /** Asserts that there is exactly one reason, and that it names the subject. */
+    /** Asserts that there is exactly one reason for a restart, and that the reason mentions {@code subject}. */
     private void assertPending(Object subject) throws IOException {
         PendingRestart result = check();
         assertEquals(1, result.reasons().size(), result::toString);

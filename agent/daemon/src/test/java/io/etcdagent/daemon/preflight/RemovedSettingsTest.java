@@ -40,7 +40,7 @@ final class RemovedSettingsTest {
             3.7.4  | flag     | discovery=https://discovery.example                  | Remove
             3.7.4  | flag     | discovery-srv=example.org                            |
             """)
-    void check(String target, String form, String setting, @Nullable String expectedRemedy) {
+    void check_reportsOnlyRemovedSettings(String target, String form, String setting, @Nullable String expectedRemedy) {
         String[] parts = setting.split("=", 2);
         EtcdSettings settings = EtcdSettings.of(Map.of(parts[0], parts[1]), "in the unit", Path.of("/"));
 

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 final class UpgradeCheckTest {
 
-    private static final List<Member> LIVE =
+    private static final List<Member> LIVE_MEMBERS =
             List.of(ClusterFixture.member(1, "m1", false), ClusterFixture.member(2, "m2", true));
 
     private static StoredMember stored(int number, boolean learner) {
@@ -30,7 +30,7 @@ final class UpgradeCheckTest {
     }
 
     private static boolean matches(StoredMember... stored) {
-        return UpgradeCheck.compareMembers(List.of(stored), LIVE).isEmpty();
+        return UpgradeCheck.compareMembers(List.of(stored), LIVE_MEMBERS).isEmpty();
     }
 
     @Test

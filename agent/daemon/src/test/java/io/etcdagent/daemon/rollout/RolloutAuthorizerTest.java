@@ -28,7 +28,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Tests what a client that can write any value, but does not have the cluster key, can make a host accept. */
+/** Tests rollout authorization against an attacker who can write to etcd but does not have the cluster key. */
 final class RolloutAuthorizerTest {
 
     private static final String HOOK = "patch";
@@ -107,7 +107,7 @@ final class RolloutAuthorizerTest {
     }
 
     @Test
-    void missingOrForeignMac_isRejected() throws RequestRefusedException {
+    void missingMacOrWrongKey_isRejected() throws RequestRefusedException {
         Rollout unsigned = RolloutFixture.rollout("r1", 0, HOOK);
 
         assertFalse(isAccepted(unsigned));

@@ -66,7 +66,7 @@ final class RolloutFixture {
         return RolloutMemberView.pending(id.hex(), name, "");
     }
 
-    /** Returns the rollout with a member in the given state, whose step started at the given second. */
+    /** Returns a copy with the member in the given state. The member's step starts at the given second. */
     static Rollout withMemberState(Rollout rollout, MemberId id, RolloutMemberState state, int second) {
         RolloutMemberView member = rollout.member(id).orElseThrow();
         String startedAt = "2026-11-23T12:00:0" + second + "Z";

@@ -103,7 +103,7 @@ final class RolloutStoreIT {
                 RolloutMemberState.PENDING, current().member(M2).orElseThrow().state());
     }
 
-    /** The second attempt fails its condition because the first one succeeded. */
+    /** The retried transaction's comparison fails because the first attempt succeeded. */
     @Test
     void writeAndCreate_retried_areIdempotent() throws CoordinationException {
         Rollout updated = RolloutFixture.withMemberState(create("r1"), M1, RolloutMemberState.RUNNING, 1);

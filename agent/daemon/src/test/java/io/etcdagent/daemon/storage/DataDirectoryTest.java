@@ -99,7 +99,7 @@ class DataDirectoryTest {
         assertEquals(Optional.empty(), withDefaultWal().startBlockReason());
     }
 
-    /** Replays the renames of an installation up to each point, as a crash would leave them. */
+    /** Simulates a crash after each rename of the installation. */
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4, 5, 6, 7})
     void installStaged_separateWalAndCrashAfterAnyRename_completes(int completedRenames) throws IOException {

@@ -120,7 +120,7 @@ class WatchdogTest {
         occupy(workers, 1);
         workers.execute(() -> awaitQuietly(releaseOne));
         Await.until("both workers are busy", AWAIT_TIMEOUT, () -> workers.getActiveCount() == 2);
-        // The probe task queues behind these, like any request.
+        // The probe task queues behind these tasks, like any request.
         occupy(workers, 2);
         exceedStallTimeout(eventLoop);
         assertEquals(0, pollAndCountKeepAlives());

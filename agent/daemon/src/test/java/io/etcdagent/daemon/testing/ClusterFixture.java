@@ -317,7 +317,7 @@ public final class ClusterFixture {
         return this;
     }
 
-    /** Adds a rollback that is known only from a record in etcd, according to which the member had reached the index. */
+    /** Adds a rollback whose only evidence is a high-water mark in etcd with the given index. */
     public ClusterFixture rollbackClaimed(int number, long index) {
         rollbackClaims.put(
                 id(number),

@@ -39,7 +39,7 @@ public final class DatabaseFragmenter {
                 DatabaseFragmenter::isMostlyFree);
     }
 
-    /** bbolt reports pages as free only after the transaction that follows the one that freed them. */
+    /** Writes a key first, because bbolt reports freed pages only after the next transaction. */
     private MemberStatus writeAndGetStatus() throws EtcdException {
         member.commit(Transaction.begin().put("/filler/last", ""), TIMEOUT);
         return member.status(TIMEOUT);

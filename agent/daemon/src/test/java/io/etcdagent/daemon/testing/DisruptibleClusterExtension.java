@@ -13,7 +13,7 @@ import org.junit.jupiter.api.extension.ParameterResolver;
 
 /**
  * Provides a three-member {@link LocalCluster} that is shared by all test classes in this JVM that stop, kill or pause
- * members. All members are restored after each test, and the cluster is replaced after a failed one. Tests that do not
+ * members. All members are restored after each test, and the cluster is replaced if a test fails. Tests that do not
  * disrupt members use {@link SharedClusterExtension}.
  */
 public final class DisruptibleClusterExtension implements ParameterResolver, AfterEachCallback {

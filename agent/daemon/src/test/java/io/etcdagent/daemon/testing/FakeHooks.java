@@ -7,7 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
-/** Hooks that do nothing. The test controls the result of the most recently started one. */
+/** No-op hooks. The test controls the result of the most recently started hook. */
 public final class FakeHooks implements Hooks, Hooks.RunningHook {
 
     private final List<String> startedHooks = new ArrayList<>();
@@ -19,7 +19,7 @@ public final class FakeHooks implements Hooks, Hooks.RunningHook {
         return List.copyOf(startedHooks);
     }
 
-    /** Sets the result of the hook. Empty means that it is still running. */
+    /** Sets the result of the hook. An empty result means that the hook is still running. */
     public void setResult(Optional<HookResult> hookResult) {
         result = hookResult;
     }

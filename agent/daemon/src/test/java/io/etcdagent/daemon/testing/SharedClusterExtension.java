@@ -24,11 +24,11 @@ import org.junit.jupiter.api.extension.ParameterResolver;
 
 /**
  * Provides healthy clusters that are shared by all test classes in this JVM. A {@link TestAgents} parameter resolves to
- * three members with agents, and a {@link LocalCluster} parameter to three members without. A test fails if it leaves a
- * member down, the lock held or a disruption record behind. The cluster is replaced after a failed test.
+ * three members with agents, and a {@link LocalCluster} parameter to three members without agents. A test fails if it
+ * ends with a member down, the lock held or a disruption record present. The cluster is replaced after a failed test.
  *
- * <p>An {@link OutageObserver} parameter monitors the agents' members during the test, and fails it if two of them are
- * stopped at the same time.
+ * <p>An {@link OutageObserver} parameter monitors the agents' members during the test, and fails the test if two
+ * members are stopped at the same time.
  *
  * <p>The agents run in this JVM (see {@link AgentsSetup.EmbeddedAgent}) and have {@link FaultPoints}. Each test must
  * use its own keys.

@@ -75,7 +75,7 @@ public final class TestConnections implements EtcdConnections {
                 cluster.certificates().ca(), Optional.of(client.certificate()), Optional.of(client.key())));
     }
 
-    /** Makes a member the local one. Must be called before connecting to it. */
+    /** Sets the local member. Must be called before connecting to that member. */
     public TestConnections withLocalMember(EtcdProcess member) {
         localEndpoint = member.clientUrl();
         return this;

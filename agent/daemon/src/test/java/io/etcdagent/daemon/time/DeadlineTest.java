@@ -14,7 +14,7 @@ class DeadlineTest {
     private long now;
 
     @Test
-    void isExpired_turnsTrueExactlyAtDeadline() {
+    void isExpired_becomesTrueExactlyAtDeadline() {
         Deadline deadline = Deadline.after(MINUTE, () -> now);
         assertEquals(MINUTE, deadline.remaining());
 

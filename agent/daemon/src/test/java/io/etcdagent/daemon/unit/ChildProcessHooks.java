@@ -25,7 +25,7 @@ public final class ChildProcessHooks implements Hooks {
     /**
      * Creates a runner for the hooks in a directory.
      *
-     * @param directory must be owned by root or the agent's user, as must the hooks in it
+     * @param directory the hook directory; root or the agent's user must own it and its hooks
      * @param stateDirectory created if necessary
      */
     public ChildProcessHooks(Path directory, Path stateDirectory) throws UnitException {

@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs etcd as a child process, for tests and the quickstart. etcd outlives the agent, and a restarted agent finds it
- * again. Unsuitable under systemd, which kills the whole control group when the agent's service stops.
+ * Runs etcd as a child process, for tests and the quickstart. etcd outlives the agent, and a restarted agent adopts it.
+ * This class is unsuitable under systemd, which kills the whole control group when the agent's service stops.
  *
  * <p>If the agent dies while starting etcd, the restarted agent may start a second etcd process. The second process
  * blocks on the database file lock without changing anything, and {@link #stop} terminates both.
@@ -24,7 +24,7 @@ public final class ChildProcessUnit implements EtcdUnit {
 
     private static final Logger log = LoggerFactory.getLogger(ChildProcessUnit.class);
 
-    /** How long a start waits for an etcd that is still stopping. */
+    /** How long {@link #start} waits for a stopping etcd process to exit. */
     private static final Duration PENDING_STOP_TIMEOUT = Duration.ofSeconds(30);
 
     /** Written to the log before each start, to separate the invocations. */
@@ -39,11 +39,11 @@ public final class ChildProcessUnit implements EtcdUnit {
     /** The latest known etcd process, which may have exited. */
     private volatile Optional<ProcessRef> process;
 
-    /** Whether a stop of that process was requested. */
+    /** Whether a stop of {@link #process} was requested. */
     private volatile boolean stopRequested;
 
     /**
-     * Creates the unit, adopting an etcd that is already running.
+     * Creates the unit, adopting an etcd process that is already running.
      *
      * @param environment etcd's {@code ETCD_*} variables; relative paths are resolved against the state directory
      * @param stateDirectory created if necessary; must not be shared with another unit
@@ -66,8 +66,8 @@ public final class ChildProcessUnit implements EtcdUnit {
     }
 
     /**
-     * Finds an etcd started by a previous agent. If there are several, returns the oldest, which holds the database
-     * file lock.
+     * Finds an etcd process started by a previous agent. If there are several, returns the oldest, which holds the
+     * database file lock.
      */
     private Optional<ProcessRef> findRunning() throws IOException {
         return processes.findRunning().stream().findFirst();
@@ -216,7 +216,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         return new NoRescueTimer();
     }
 
-    /** A no-op timer: the rescue timer requires systemd. */
+    /** A no-op implementation, because the rescue timer requires systemd. */
     private static final class NoRescueTimer implements RescueTimer {
 
         @Override

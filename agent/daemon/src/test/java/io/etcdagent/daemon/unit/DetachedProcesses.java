@@ -20,9 +20,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Starts and tracks child processes that outlive the agent. Each runs in its own session, so that it gets no signals
- * from the agent's terminal, and writes to a file, because a pipe would break when the agent exits. It does not inherit
- * the agent's variables, such as {@code NOTIFY_SOCKET}.
+ * Starts and tracks child processes that outlive the agent. Each process runs in its own session, so that it receives
+ * no signals from the agent's terminal. Its output goes to a file, because a pipe would break when the agent exits. It
+ * does not inherit the agent's environment variables, such as {@code NOTIFY_SOCKET}.
  *
  * <p>A restarted agent finds these processes and their descendants by a marker in their environment.
  */
@@ -44,7 +44,7 @@ final class DetachedProcesses {
         /**
          * Returns whether the process is running.
          *
-         * @throws IOException if that cannot be determined
+         * @throws IOException if the process state cannot be read
          */
         boolean isRunning() throws IOException {
             return child.isPresent()
@@ -72,7 +72,7 @@ final class DetachedProcesses {
     /**
      * Creates a tracker for the processes of one agent.
      *
-     * @param description names the processes in messages
+     * @param description the name of the processes in messages
      * @param markerName an otherwise unused environment variable
      * @param stateDirectory the real path of the agent's state directory, which is the value of the marker
      */
@@ -146,7 +146,7 @@ final class DetachedProcesses {
         }
     }
 
-    /** Reads a file with a stream. A channel would fail on an interrupted thread, so that no process would be found. */
+    /** Reads a file with a stream, because a channel fails on an interrupted thread, which would hide all processes. */
     private static String read(Path file) throws IOException {
         try (InputStream in = new FileInputStream(file.toFile())) {
             return new String(in.readAllBytes(), StandardCharsets.UTF_8);
@@ -162,7 +162,7 @@ final class DetachedProcesses {
     void terminate(Optional<ProcessRef> child, Duration timeout) throws UnitException, IOException {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
         Deadline killDeadline = Deadline.after(timeout.multipliedBy(3).dividedBy(4), System::nanoTime);
-        // Loops because the processes can fork before the signal reaches them.
+        // Repeat, because a process can fork before it receives the signal.
         for (List<ProcessRef> remaining = findRemaining(child);
                 !remaining.isEmpty();
                 remaining = findRemaining(child)) {
@@ -179,7 +179,7 @@ final class DetachedProcesses {
                 log.warn("{} did not exit in time after SIGTERM; sending SIGKILL", label);
             }
             for (ProcessRef process : remaining) {
-                // Get the handle first: it records the start time, so it never signals a process that reuses the PID.
+                // Get the handle first. It records the start time, so a process that reuses the PID is never signaled.
                 Optional<ProcessHandle> handle = ProcessHandle.of(process.pid());
                 if (handle.isPresent() && process.isRunning()) {
                     boolean sent =
@@ -200,7 +200,7 @@ final class DetachedProcesses {
         }
     }
 
-    /** Returns the remaining processes. The child counts until it has been reaped and its exit status is available. */
+    /** Returns the remaining processes. The child is included until it has been reaped. */
     private List<ProcessRef> findRemaining(Optional<ProcessRef> child) throws IOException {
         List<ProcessRef> marked = findRunning();
         return marked.isEmpty() && child.isPresent() && child.get().isRunning() ? List.of(child.get()) : marked;

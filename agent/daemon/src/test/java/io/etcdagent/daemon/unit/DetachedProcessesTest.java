@@ -70,7 +70,7 @@ class DetachedProcessesTest {
 
     /** An orphan may be reparented to a process that never reaps it. */
     @Test
-    void zombie_countsAsExited() throws Exception {
+    void isRunning_zombie_isFalse() throws Exception {
         // The shell execs sleep, which never reaps the child. The child must not exit before the exec, or the shell
         // would reap it.
         start("read line <'" + fifo() + "' & exec sleep 600");

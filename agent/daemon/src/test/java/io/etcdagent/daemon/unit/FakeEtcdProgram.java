@@ -60,7 +60,7 @@ final class FakeEtcdProgram {
         return new ChildProcessUnit(binary(), environment, directory, logFile());
     }
 
-    /** Waits until the program has started. Before that, its environment, which holds the marker, may be unreadable. */
+    /** Waits until the program has started. Until then, the marker in its environment may be unreadable. */
     void awaitRunning() {
         Await.until(
                 "the program starts",

@@ -308,7 +308,10 @@ class SystemdHooksTest {
         assertTrue(program.toFile().setExecutable(true));
     }
 
-    /** The shutdown that the hook triggers also stops the hook. Treating that as a failure would start etcd. */
+    /**
+     * The hook triggers a shutdown, which stops the hook. If this were treated as a failure, the agent would start
+     * etcd.
+     */
     @Test
     void result_rebootHookStoppedByShutdown_isSuccess() throws Exception {
         scripts.add("reboot", "");

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Note that {@link FakeSystemd} returns the same properties for the timer and its service. */
+/** {@link FakeSystemd} returns the same properties for the timer and its service. */
 class SystemdRescueTimerTest {
 
     private FakeSystemd systemd;
@@ -86,7 +86,7 @@ class SystemdRescueTimerTest {
                 systemd.calls());
     }
 
-    /** Stopping the timer is too late at this point: the service would restart etcd after the stop. */
+    /** The timer has already elapsed, so the rescue service would restart etcd after it is stopped. */
     @Test
     void disarm_serviceIsStartingEtcd_fails() throws Exception {
         systemd.setProperties(properties("etcd.service", "elapsed", "activating"));

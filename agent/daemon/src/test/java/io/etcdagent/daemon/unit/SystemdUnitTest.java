@@ -265,7 +265,8 @@ class SystemdUnitTest {
     }
 
     /**
-     * journald may fail to attribute the lines of a short-lived process, and may store them before systemd's start message.
+     * journald may fail to attribute the log lines of a short-lived process, and may store them before systemd's start
+     * message.
      */
     @Test
     void invocationLog_endedInvocation_prefersTheLongerLog() throws Exception {

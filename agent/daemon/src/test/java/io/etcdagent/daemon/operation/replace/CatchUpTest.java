@@ -25,7 +25,7 @@ class CatchUpTest {
     }
 
     @Test
-    void update_fixesTargetWhenMemberFirstResponds() {
+    void update_setsTargetWhenMemberFirstResponds() {
         update(leader(10), Observations.unreachable(2));
 
         assertFalse(update(leader(1_000), Observations.learner(2, 10)).done());

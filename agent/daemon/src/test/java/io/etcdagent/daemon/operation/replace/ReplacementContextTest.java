@@ -156,7 +156,7 @@ class ReplacementContextTest {
                 "m2=http://127.0.0.2:2380,m1=http://127.0.0.1:2380,m1=http://127.0.0.9:2380", context.initialCluster());
     }
 
-    /** A member may be added externally after the point of no return, and etcd requires it in the list. */
+    /** A member may be added externally after the point of no return, and etcd requires every member to be listed. */
     @Test
     void initialCluster_unstartedPeer_isListedById() {
         assertEquals(

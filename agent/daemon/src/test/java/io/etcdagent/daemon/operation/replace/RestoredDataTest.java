@@ -23,7 +23,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests the state of a rebuild on the disk. {@code RebuildIT} covers the restore with etcd's own tool. */
+/** Tests the on-disk state of a rebuild. {@code RebuildIT} covers the restore with etcd's own tool. */
 class RestoredDataTest {
 
     private static final String SUFFIX = "removed-op-1";
@@ -75,7 +75,7 @@ class RestoredDataTest {
         assertEquals(List.of(), restoredData().findMovedAside(SUFFIX));
 
         restoredData().deleteStaged();
-        assertFalse(restoredData().isInstalling(SUFFIX), "deleted data must not count as installed");
+        assertFalse(restoredData().isInstalling(SUFFIX), "deleted data must not be reported as installed");
     }
 
     @Test
@@ -126,9 +126,9 @@ class RestoredDataTest {
 
     @Test
     void source_missingDatabase_reportsPath() {
-        String blocker = restoredData().source(Optional.empty()).error().orElseThrow();
+        String error = restoredData().source(Optional.empty()).error().orElseThrow();
 
-        assertTrue(blocker.contains(directory.resolve("data/member/snap/db") + " does not exist"), blocker);
+        assertTrue(error.contains(directory.resolve("data/member/snap/db") + " does not exist"), error);
     }
 
     @Test
@@ -143,12 +143,12 @@ class RestoredDataTest {
     /** The agent's unit has a private /tmp. */
     @Test
     void source_backupInTmp_explainsSandbox() {
-        String blocker = restoredData()
+        String error = restoredData()
                 .source(Optional.of("/tmp/no-such-backup.db"))
                 .error()
                 .orElseThrow();
 
-        assertTrue(blocker.startsWith("Cannot use the source data: /tmp/no-such-backup.db does not exist."), blocker);
-        assertTrue(blocker.contains("outside /tmp"), blocker);
+        assertTrue(error.startsWith("Cannot use the source data: /tmp/no-such-backup.db does not exist."), error);
+        assertTrue(error.contains("outside /tmp"), error);
     }
 }

@@ -38,7 +38,7 @@ final class StagingEtcdIT {
 
     /** The settings alone would bootstrap a separate cluster, because the configuration file lists no peers. */
     @Test
-    void start_configFile_createsDataOnWhichUnchangedSettingsJoin() throws Exception {
+    void start_configFile_letsMemberJoinWithUnchangedSettings() throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(1)) {
             EtcdProcess leader = cluster.member(0);
             EtcdProcess joiner = cluster.addMember();
