@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  * The response to {@code POST /v1/rollback/accept}.
  *
  * @param revision the revision at which the members' data was compared
- * @param excluded the names of the members that did not respond, whose data is not accepted
+ * @param excluded the names of the members that did not respond. Their data is not accepted
  * @param abortedRollout the ID of the rollout that was running or paused, if any
  * @param next the steps that replace the excluded members
  */

@@ -86,7 +86,7 @@ public enum DiagnosisId implements WireEnum {
     PREFLIGHT,
     START_BLOCKED,
 
-    // Reported when a node would join a cluster that has replaced the node's original cluster
+    // Reported when the node's original cluster has been replaced by the cluster that it would join
     CLUSTER_REPLACED,
     CLUSTER_REBUILT
 }

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  * The response to {@code GET /v1/diagnosis}, which explains why the local member is down or unhealthy.
  *
  * @param memberId the member ID, or empty until the member has responded once
- * @param healthy whether the member is healthy. An unhealthy member without findings means an unknown cause
+ * @param healthy whether the member is healthy. If it is unhealthy and there are no findings, the cause is unknown
  * @param summary the state of the unit and the member
  * @param findings the problems found, root cause first
  * @param logTail the last lines of etcd's log, oldest first
@@ -27,7 +27,7 @@ public record DiagnosisReport(
         List<String> skippedChecks,
         String checkedAt) {
 
-    /** Returns a copy with other findings and skipped checks. */
+    /** Returns a copy with the given findings and skipped checks. */
     public DiagnosisReport withFindings(List<FindingView> newFindings, List<String> newSkippedChecks) {
         return copy(newFindings, ruledOut, logTail, newSkippedChecks);
     }
@@ -83,7 +83,7 @@ public record DiagnosisReport(
      * A possible cause that appears in etcd's log but was ruled out.
      *
      * @param line the truncated log line
-     * @param reason the reason why the cause was ruled out
+     * @param reason the reason the cause was ruled out
      */
     @Json
     public record RuledOutView(String id, String line, String reason) {}

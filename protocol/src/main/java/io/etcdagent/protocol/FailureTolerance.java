@@ -3,7 +3,7 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 
 /**
- * How many more members can fail before the cluster loses its quorum. Learners do not count.
+ * The number of additional members that can fail without a loss of quorum. Learners are excluded.
  *
  * @param members the number of healthy voters in excess of the quorum, or 0 if there is no quorum
  */

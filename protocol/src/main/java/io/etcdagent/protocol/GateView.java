@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param remedy free-form advice that does not fit a single command, or null
  * @param next the commands that help to resolve the failure, most useful first
  * @param overridden whether the gate passed only because an operator overrode it
- * @param retryWith the option that lets the same command pass this gate, or null if none is advisable
+ * @param retryWith the option to add to the command so that this gate passes, or null if none is recommended
  * @param causedBy the name of another failed gate that fully explains this failure, or null
  */
 @Json

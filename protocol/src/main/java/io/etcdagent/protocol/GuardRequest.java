@@ -3,14 +3,14 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 
 /**
- * The body of {@code POST /v1/guard}, which asks whether a pending systemd job may stop etcd now.
+ * The body of {@code POST /v1/guard}, which checks whether a pending systemd job may stop etcd now.
  *
- * @param lastAttempt whether the caller's timeout has expired, so that the job is refused unless it can proceed
+ * @param lastAttempt whether the caller's timeout has expired. If true, the job is refused instead of delayed
  */
 @Json
 public record GuardRequest(Job job, boolean lastAttempt) {
 
-    /** The reason why systemd is about to stop etcd. */
+    /** The type of the systemd job that is about to stop etcd. */
     public enum Job implements WireEnum {
         STOP,
         RESTART,

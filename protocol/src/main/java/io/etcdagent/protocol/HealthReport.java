@@ -25,7 +25,7 @@ public record HealthReport(
         List<CheckView> checks,
         List<NextStep> next) {
 
-    /** Derives the overall verdict. */
+    /** Creates a report whose overall verdict is derived from the cluster and node verdicts. */
     public HealthReport(
             ClusterHealth cluster,
             List<MemberHealth> members,
@@ -45,7 +45,7 @@ public record HealthReport(
         return node.stale() || cluster.verdict().worst(node.verdict()) != cluster.verdict();
     }
 
-    /** Creates a report without detailed checks and next steps. */
+    /** Creates a report without detailed checks or next steps. */
     public HealthReport(
             ClusterHealth cluster,
             List<MemberHealth> members,
@@ -158,7 +158,7 @@ public record HealthReport(
             long mainPid,
             String result) {
 
-        /** Returns whether the unit is known not to be active. */
+        /** Returns whether the unit is not active. Returns false if its state is unknown. */
         public boolean isDown() {
             return !activeState.equals("active") && !activeState.equals("unknown");
         }

@@ -51,7 +51,7 @@ public record InspectLine(
      *
      * @param memberId the member that served the read
      * @param revision the revision of the read, or 0 for leases. A watch sends the changes after this revision
-     * @param stale whether the read was serializable, so that the data may be stale
+     * @param stale whether the read was serializable, in which case the data may be stale
      */
     @Json
     public record InspectHeader(String clusterId, String memberId, long revision, boolean stale) {}
@@ -62,7 +62,7 @@ public record InspectLine(
      * @param name the base64-encoded key
      * @param version the number of writes since the key was created
      * @param lease the ID of the attached lease, if any. If {@code size} is null, a key without this field may still
-     *     have a lease, because etcd 3.7 omits leases along with the values
+     *     have a lease, because etcd 3.7 omits leases from keys-only reads
      * @param size the value size in bytes, or null if it was not requested or the value exceeds the agent's limit
      * @param value the base64-encoded value, truncated to the requested length
      */

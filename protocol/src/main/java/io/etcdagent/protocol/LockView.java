@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param holder the lock holder, or null if the lock is free
  * @param queue the waiters, in queue order
- * @param next the ways to remove the disruption record, if there is one
+ * @param next the steps that remove the disruption record, if there is one
  */
 @Json
 public record LockView(
@@ -19,7 +19,7 @@ public record LockView(
         @Nullable DisruptionView disruption,
         List<NextStep> next) {
 
-    /** Derives the next steps. */
+    /** Creates a view whose next steps are derived from the disruption record. */
     public LockView(@Nullable HolderView holder, List<HolderView> queue, @Nullable DisruptionView disruption) {
         this(holder, queue, disruption, disruption == null ? List.of() : disruption.removalSteps());
     }

@@ -7,12 +7,12 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An action for the operator to take next. A program can follow a step without interpreting its purpose.
+ * An action for the operator to take next. Scripts can execute a step without parsing its {@code purpose}.
  *
- * @param purpose why to take the step, without final punctuation, such as "To find the cause". May be empty if there
+ * @param purpose the goal of the step, without final punctuation, such as "To find the cause". May be empty if there
  *     is a target
  * @param command a complete shell command line, or null if the purpose describes a manual action
- * @param target where to run the command, or null for the host of the agent that suggests it
+ * @param target where to run the command, or null for the agent's own host
  * @param condition what the operator must confirm first, or null if the step always applies
  */
 @Json
@@ -29,19 +29,21 @@ public record NextStep(
         this(purpose, command, null, null);
     }
 
-    /** A precondition of a step that the agent cannot verify. The purpose states it for a human reader. */
+    /**
+     * A precondition of a step that the agent cannot verify. The step's {@code purpose} describes it to the operator.
+     */
     public enum Condition implements WireEnum {
-        /** The host of a member that does not respond is permanently lost. */
+        /** The host of an unreachable member is permanently lost. */
         HOST_LOST,
         /** The voters that still have their data cannot form a quorum. */
         QUORUM_LOST,
-        /** The operator accepts that acknowledged writes are lost. */
+        /** The operator accepts the loss of acknowledged writes. */
         LOSS_ACCEPTED,
-        /** The step is optional, or depends on a fact or an intention that only its purpose describes. */
+        /** The step is optional, or its condition is described only in its {@code purpose}. */
         OTHER
     }
 
-    /** Selects hosts by name or by their role. */
+    /** Selects hosts by name or by role. */
     public enum Scope implements WireEnum {
         /** Each of the named hosts. */
         NAMED,
@@ -80,14 +82,14 @@ public record NextStep(
     }
 
     /**
-     * Replaces spaces and the shell's operators in the name of a host or a member with question marks. The name may
+     * Replaces spaces and shell metacharacters in a host or member name with question marks. The name may
      * have been read from etcd, and must not look like a command in the text of a step.
      */
     public static String sanitizeName(String name) {
         return UNSAFE_NAME_CHARACTER.matcher(name).replaceAll("?");
     }
 
-    /** Returns a step without a purpose, to be completed with a target. */
+    /** Returns a step with an empty purpose. The caller must add a target. */
     public static NextStep run(String command) {
         return new NextStep("", command);
     }
@@ -107,7 +109,7 @@ public record NextStep(
         return on(List.of(host));
     }
 
-    /** Returns a copy to be run on each of the given hosts, or on all other hosts if none is known by name. */
+    /** Returns a copy to be run on each of the given hosts, or on all other hosts if the list is empty. */
     public NextStep on(List<String> hosts) {
         return hosts.isEmpty()
                 ? on(Scope.OTHER_HOSTS)
@@ -123,7 +125,7 @@ public record NextStep(
         return new NextStep(purpose, command, target, precondition);
     }
 
-    /** Returns a copy that the operator may skip, or that applies only in the case that the purpose describes. */
+    /** Returns a copy that is marked as optional or conditional. See {@link Condition#OTHER}. */
     public NextStep optional() {
         return onlyIf(Condition.OTHER);
     }

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param disruption the disruption record as last read from etcd, if any
  * @param rollout the running or paused rollout, if any
  * @param coordinationWarning pending work from a previous operation on this node, or an error reading the rollout
- * @param next the same steps as in the health report
+ * @param next the suggested next steps, as in the health report
  */
 @Json
 public record NodeView(

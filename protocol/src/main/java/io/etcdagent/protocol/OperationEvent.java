@@ -9,8 +9,8 @@ import org.jspecify.annotations.Nullable;
  * @param sequence the event number, starting at 1 for each operation
  * @param elapsedMillis the time since the operation started
  * @param operation the state of the operation after the event
- * @param output a line that a hook or etcd has written, prefixed with its source; null for other events. Requires the
- *     role {@code inspect}, so it must never be copied into a message
+ * @param output a line of hook or etcd output, prefixed with its source, or null for other events. Reading the output
+ *     requires the {@code inspect} role, so it must never be copied into a message
  */
 @Json
 public record OperationEvent(

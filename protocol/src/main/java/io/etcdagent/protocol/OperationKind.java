@@ -19,7 +19,7 @@ public enum OperationKind implements WireEnum {
     /** Rewrites the database file without its free pages. etcd keeps running but does not respond. */
     DEFRAGMENT,
 
-    /** Replaces the failed local member with a new one that replicates its data from the others. */
+    /** Replaces the failed local member with a new one that replicates its data from the other members. */
     RECOVER,
 
     /** Creates a new single-member cluster from the local data or a backup after a permanent loss of quorum. */
@@ -37,10 +37,10 @@ public enum OperationKind implements WireEnum {
     /** Removes another member, which must be dead, from the cluster. The local etcd keeps running. */
     REMOVE,
 
-    /** Changes the local member's peer URLs in the member list to those in its settings, and restarts etcd. */
+    /** Changes the local member's peer URLs in the member list to match its configuration, and restarts etcd. */
     UPDATE_PEER_URL;
 
-    /** Returns whether the operation stays in effect until etcd is started, which the agent does only on request. */
+    /** Returns whether the operation stays in effect until etcd is explicitly started. */
     public boolean needsExplicitStart() {
         return this == STOP || this == REBOOT_LOCK || this == GUARD;
     }
@@ -50,7 +50,7 @@ public enum OperationKind implements WireEnum {
         return this == STOP || this == GUARD;
     }
 
-    /** Returns whether the operation never stops etcd, so that any downtime during it has another cause. */
+    /** Returns whether the operation never stops etcd. Any downtime during such an operation has another cause. */
     public boolean leavesEtcdRunning() {
         return this == DEFRAGMENT || this == CLEAR_ALARM || this == REMOVE;
     }

@@ -14,15 +14,15 @@ import org.jspecify.annotations.Nullable;
  * @param ifRequired whether to skip the restart unless etcd's binary, settings or CA files have changed since it
  *     started. Not valid with a hook
  * @param settleSeconds how long the start gates must pass continuously. Defaults to 2
- * @param dryRun whether to only check the gates
+ * @param dryRun whether to check the gates without running the operation
  * @param allowOutage whether to accept an outage of a one- or two-member cluster
  * @param overrides the soft gates to override. Requires a reason
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
- * @param cluster the cluster name, which confirms a rebuild, or the hexadecimal ID of the only cluster that a join may join
+ * @param cluster for a rebuild, the cluster name as confirmation; for a join, the expected cluster ID in hexadecimal
  * @param backup the name or path of the backup to rebuild from. Defaults to the member's data
- * @param member the name or hexadecimal ID of the member to remove, or of the member that a join replaces
+ * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace
  * @param endpoint the client URL of a voter of the cluster to join
- * @param targetVersion the etcd release that the hook is to install, which it receives as its argument
+ * @param targetVersion the etcd version to install, which is passed to the hook as its argument
  */
 @Json
 public record OperationRequest(

@@ -13,8 +13,8 @@ import org.jspecify.annotations.Nullable;
  * @param gates the gates that failed or were overridden
  * @param dbSize the result of a successful defragmentation
  * @param notice the structured form of the message, once the operation has finished
- * @param targetCluster the hexadecimal ID of the cluster that a join has found at its endpoint
- * @param skipped whether the operation succeeded because it had nothing to do
+ * @param targetCluster for a join, the hexadecimal ID of the cluster at the requested endpoint
+ * @param skipped whether the operation succeeded without changes because none were needed
  */
 @Json
 public record OperationView(

@@ -50,16 +50,16 @@ public enum Phase implements WireEnum {
     /** Start etcd. */
     START,
 
-    /** Wait until the new member has caught up with the leader's commit index (recovery only). */
+    /** Wait until the new member has caught up with the leader's commit index (recovery and join only). */
     CATCH_UP,
 
-    /** Promote the new member to a voter (recovery only). */
+    /** Promote the new member to a voter (recovery and join only). */
     PROMOTE,
 
     /** Wait for the start gates. */
     VERIFY,
 
-    /** Compare the new member's data with another member's (recovery only). */
+    /** Compare the new member's data with another member's (recovery and join only). */
     COMPARE,
 
     /**

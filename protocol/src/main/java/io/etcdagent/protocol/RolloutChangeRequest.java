@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param rollout the expected rollout ID. If set, the request is refused unless it matches the current rollout
  * @param reason a one-line reason that is shown to other operators
- * @param pausedSince the pause time that the client last saw. If set, the request is refused if the rollout has been
+ * @param pausedSince the pause time that the client last read. If set, the request is refused if the rollout has been
  *     paused again since then
  */
 @Json

@@ -19,12 +19,12 @@ public enum RolloutKind implements WireEnum {
         };
     }
 
-    /** Returns the word for a member that is in progress, such as "restarting". */
+    /** Returns the status label for a member that is in progress, such as "restarting". */
     public String presentParticiple() {
         return this == UPGRADE ? "upgrading" : wireName() + "ing";
     }
 
-    /** Returns the word for a member that has succeeded, such as "restarted". */
+    /** Returns the status label for a member whose operation succeeded, such as "restarted". */
     public String pastParticiple() {
         return this == UPGRADE ? "upgraded" : wireName() + "ed";
     }

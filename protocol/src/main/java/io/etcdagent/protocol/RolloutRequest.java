@@ -6,14 +6,14 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The body of {@code POST /v1/rollouts}. See {@link OperationRequest} for the fields that both have in common.
+ * The body of {@code POST /v1/rollouts}. See {@link OperationRequest} for the fields common to both requests.
  *
  * @param kind the operation to run on each member. Defaults to a restart
  * @param members the member names or hexadecimal IDs. Defaults to all voters
  * @param targetVersion the etcd release that an upgrade installs, such as {@code 3.6.17}
  * @param failureBudget the number of members that may fail without pausing the rollout
- * @param dryRun whether to only plan the rollout and check the gates
- * @param window the maintenance window, such as {@code Sat 02:00-05:00}, outside which no member is stopped
+ * @param dryRun whether to plan the rollout and check the gates without starting it
+ * @param window the maintenance window, such as {@code Sat 02:00-05:00}. No member is stopped outside the window
  */
 @Json
 public record RolloutRequest(

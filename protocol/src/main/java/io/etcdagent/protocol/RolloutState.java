@@ -11,10 +11,10 @@ public enum RolloutState implements WireEnum {
     /** Paused on request or by a failure. No further member is stopped. */
     PAUSED,
 
-    /** Every member was completed and verified, or skipped. */
+    /** The operation succeeded or was skipped on every member. */
     SUCCEEDED,
 
-    /** Finished with member failures within the failure budget. */
+    /** The rollout finished, but some members failed without exceeding the failure budget. */
     FAILED,
 
     /** Aborted on request. */

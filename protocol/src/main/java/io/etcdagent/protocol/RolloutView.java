@@ -7,7 +7,7 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state of a rollout. {@code GET /v1/rollouts/current/events} sends one after each change. See {@link
+ * The state of a rollout. {@code GET /v1/rollouts/current/events} sends the new state after each change. See {@link
  * RolloutRequest} for the options.
  *
  * @param upgrade the details of an upgrade, or null for any other kind
@@ -55,8 +55,8 @@ public record RolloutView(
     }
 
     /**
-     * Returns whether upgrading this member raises the cluster version, after which no member can return to the previous
-     * minor version. This applies to the last member that has yet to be upgraded.
+     * Returns whether upgrading this member raises the cluster version, after which no member can return to the
+     * previous minor version. This applies to the last member that has yet to be upgraded.
      */
     public boolean isPointOfNoReturn(RolloutMemberView member) {
         List<RolloutMemberView> remaining = members.stream()
@@ -73,7 +73,7 @@ public record RolloutView(
      * The details of an upgrade. Versions have the form {@code 3.6.17}.
      *
      * @param previousVersion the oldest version that a member ran when the upgrade started
-     * @param backup the backup that precedes the next stop, or null if it has not been started
+     * @param backup the backup taken before the next member is stopped, or null if the backup has not started
      */
     @Json
     public record UpgradeView(
@@ -144,7 +144,7 @@ public record RolloutView(
         /** Skipped for the reason given in the message, such as removal from the cluster. */
         SKIPPED;
 
-        /** Returns whether the rollout has nothing left to do for the member. */
+        /** Returns whether the member's operation succeeded or was skipped. */
         public boolean isDone() {
             return this == SUCCEEDED || this == SKIPPED;
         }
@@ -185,7 +185,7 @@ public record RolloutView(
         return builder;
     }
 
-    /** Builds a {@link RolloutView}, which is running by default. */
+    /** Builds a {@link RolloutView}. The default state is {@code RUNNING}. */
     public static final class Builder {
 
         private final String id;
@@ -216,7 +216,7 @@ public record RolloutView(
             this.createdAt = createdAt;
         }
 
-        /** Sets the notice, and the message to its text. */
+        /** Sets the notice and uses its text as the message. */
         public Builder notice(Notice notice) {
             this.notice = notice;
             this.message = notice.text();

@@ -66,7 +66,7 @@ public final class Routes {
         return operation(id) + EVENTS;
     }
 
-    /** Returns the path of a rollout, which keeps referring to it after another rollout has started. */
+    /** Returns the path of a specific rollout. The path remains valid after another rollout has started. */
     public static String rollout(String id) {
         return ROLLOUTS + '/' + percentEncode(id.getBytes(StandardCharsets.UTF_8));
     }

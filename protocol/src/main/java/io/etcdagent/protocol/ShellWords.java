@@ -3,7 +3,7 @@ package io.etcdagent.protocol;
 import java.nio.file.Path;
 import java.util.regex.Pattern;
 
-/** Quotes arguments of the commands that are printed for operators to copy. */
+/** Quotes shell arguments in the commands that are suggested to operators. */
 public final class ShellWords {
 
     private static final Pattern SAFE = Pattern.compile("[A-Za-z0-9_./:@%+=,-]+");

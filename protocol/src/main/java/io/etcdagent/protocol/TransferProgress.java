@@ -11,7 +11,7 @@ import java.time.Duration;
  */
 public record TransferProgress(long bytes, long totalBytes, Duration elapsed) {
 
-    /** A rate that is measured over a shorter time is not meaningful. */
+    /** The minimum elapsed time for a meaningful transfer rate. */
     private static final Duration MIN_RATE_INTERVAL = Duration.ofSeconds(1);
 
     /** Returns a description such as {@code 256.0 MiB of 1.0 GiB (25%), 64.0 MiB/s, 12 s remaining}. */

@@ -8,7 +8,7 @@ public enum Verdict implements WireEnum {
     /** Working, but with problems. */
     DEGRADED,
 
-    /** Not working. For a cluster, there is no quorum or no voter accepts connections. */
+    /** Not working. For a cluster, this means that there is no quorum or no voter accepts connections. */
     UNAVAILABLE;
 
     public Verdict worst(Verdict other) {

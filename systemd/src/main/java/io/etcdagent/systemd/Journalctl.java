@@ -8,7 +8,7 @@ import java.util.Optional;
 
 /**
  * Reads unit logs with journalctl(1). Every call has a timeout. Reading the journal requires root or membership in the
- * group systemd-journal.
+ * systemd-journal group.
  *
  * <p>An invocation of a unit is identified by its InvocationID (systemd.exec(5)). Its log contains only the output of
  * its processes, not systemd's messages about the unit.
@@ -93,7 +93,8 @@ public final class Journalctl {
     /**
      * Reads the latest entries of an invocation, or the first entries after a cursor.
      *
-     * <p>Uses plain text, because in JSON journalctl omits messages over 4 KiB and encodes colored ones as byte arrays.
+     * <p>Uses plain text, because journalctl's JSON output omits messages over 4 KiB and encodes colored ones as byte
+     * arrays.
      */
     private Page readPage(String invocationId, int entries, Optional<String> after) throws SystemdException {
         String description = "the journal of invocation " + invocationId;

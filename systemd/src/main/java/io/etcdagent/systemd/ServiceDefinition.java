@@ -10,7 +10,7 @@ import java.util.stream.Stream;
  * The execution settings of a service, as loaded by systemd from its unit file and drop-ins (systemd.exec(5),
  * systemd.service(5)). Specifiers such as {@code %H} are expanded; variables in the command line are not.
  *
- * @param loadState {@code loaded}, or the reason why the other components are empty, such as {@code not-found}
+ * @param loadState {@code loaded}, or a state such as {@code not-found}, in which case the other properties are empty
  * @param environment the assignments of {@code Environment=}, in order
  * @param environmentFiles the files of {@code EnvironmentFile=}, in order; later assignments override earlier ones
  * @param unsetEnvironment the names and assignments of {@code UnsetEnvironment=}, which are applied last
@@ -18,7 +18,7 @@ import java.util.stream.Stream;
  *     prints them unquoted, so an argument that contains a space is split.
  * @param mainPid the PID of the main process, or 0 if it is not running
  * @param user the service's user, or an empty string for root
- * @param group its primary group, or an empty string for the user's default
+ * @param group the service's primary group, or an empty string for the user's default
  * @param supplementaryGroups the groups of {@code SupplementaryGroups=}
  * @param workingDirectory the directory against which relative paths are resolved
  * @param unitFiles the unit file and its drop-ins

@@ -56,8 +56,8 @@ public final class Systemctl {
     }
 
     /**
-     * Queues a start job without waiting for it: without a quorum, an etcd with {@code Type=notify} never becomes
-     * ready.
+     * Queues a start job without waiting for it, because an etcd unit with {@code Type=notify} does not become ready
+     * until there is a quorum.
      */
     public void start(UnitName unit) throws SystemdException {
         run("start", unit, List.of("--no-block"), timeout);

@@ -79,7 +79,7 @@ class GuardScriptTest {
                 .run();
     }
 
-    /** Returns the commands that change systemd's state. */
+    /** Returns the recorded systemctl commands that change systemd's state. */
     private List<String> changes() throws IOException {
         return Files.readAllLines(directory.resolve("changes"));
     }
@@ -101,7 +101,7 @@ class GuardScriptTest {
         "7 my-etcd.service stop waiting, ''",
         "7 etcd-agent-guard.service stop running, ''"
     })
-    void wait_job_asksOnlyIfItStopsEtcd(String job, String request) throws IOException {
+    void wait_job_callsAgentOnlyIfJobStopsEtcd(String job, String request) throws IOException {
         write("jobs", job);
 
         assertEquals(0, run("wait"));
@@ -110,7 +110,7 @@ class GuardScriptTest {
 
     @ParameterizedTest
     @CsvSource({"reboot.target, reboot", "kexec.target, reboot", "soft-reboot.target, ''", "poweroff.target, ''"})
-    void wait_shutdown_asksOnlyForRebootsThatChangeBootId(String target, String request) throws IOException {
+    void wait_shutdown_callsAgentOnlyIfBootIdWillChange(String target, String request) throws IOException {
         write("jobs", shutdownJobs(target));
 
         assertEquals(0, run("wait"));
@@ -118,7 +118,7 @@ class GuardScriptTest {
     }
 
     @Test
-    void wait_etcdHasCrashed_succeedsWithoutAsking() throws IOException {
+    void wait_etcdHasCrashed_succeedsWithoutCallingAgent() throws IOException {
         write("etcd", "activating");
 
         assertEquals(0, run("wait"));
@@ -135,7 +135,7 @@ class GuardScriptTest {
         "ActiveState=deactivating SubState=stop-sigterm NRestarts=2 Job=5, 1",
         "ActiveState=inactive SubState=dead NRestarts=0 Job=5, 1"
     })
-    void wait_agentNotActive_asksOnlyIfItIsBeingRestarted(String properties, int requests) throws IOException {
+    void wait_agentNotActive_callsAgentOnlyDuringRestart(String properties, int requests) throws IOException {
         write("agent", properties);
 
         assertEquals(0, run("wait"));
@@ -143,7 +143,7 @@ class GuardScriptTest {
     }
 
     @Test
-    void wait_agentCrashesWhileWaiting_keepsAsking() throws IOException {
+    void wait_agentCrashesWhileWaiting_keepsPolling() throws IOException {
         respond("echo " + CRASHED_AGENT + " >agent; exit 6", "exit 1", "exit 0");
 
         assertEquals(0, run("wait"));
@@ -159,7 +159,7 @@ class GuardScriptTest {
     }
 
     @Test
-    void wait_jobReplacedDuringRequest_asksAgain() throws IOException {
+    void wait_jobReplacedDuringRequest_sendsNewRequest() throws IOException {
         respond("echo 8 etcd.service stop waiting >jobs; exit 0", "exit 3");
 
         assertEquals(1, run("wait"));
@@ -168,7 +168,7 @@ class GuardScriptTest {
     }
 
     @Test
-    void wait_refusedStopBecomesReboot_asksAgain() throws IOException {
+    void wait_refusedStopBecomesReboot_sendsNewRequest() throws IOException {
         write("jobs", "8 etcd.service stop waiting");
         write("reboot", shutdownJobs("reboot.target"));
         respond("mv reboot jobs; exit 3", "exit 0");
@@ -204,7 +204,7 @@ class GuardScriptTest {
     }
 
     @Test
-    void wait_timeoutDuringReboot_keepsAsking() throws IOException {
+    void wait_timeoutDuringReboot_keepsPolling() throws IOException {
         environment.put("GUARD_TIMEOUT", "0");
         write("jobs", shutdownJobs("reboot.target"));
         respond("exit 1", "exit 0");

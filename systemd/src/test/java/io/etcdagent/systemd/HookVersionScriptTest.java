@@ -12,7 +12,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The script passes input from the etcd user to a hook that runs as root. */
+/** Tests {@code etcd-agent-hook-version}, which passes input from the etcd user to a hook that runs as root. */
 final class HookVersionScriptTest {
 
     private final Path input;

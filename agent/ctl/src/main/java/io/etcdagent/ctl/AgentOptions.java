@@ -24,7 +24,7 @@ final class AgentOptions {
 
     static final String SOCKET_VARIABLE = "ETCD_AGENT_SOCKET";
 
-    // These have their own prefix, because the agent reads its certificates for etcd from ETCD_AGENT_CERT and so on.
+    // These variables use a separate prefix because ETCD_AGENT_CERT and related variables configure the agent itself.
     private static final String HOST_VARIABLE = "ETCD_AGENTCTL_HOST";
     private static final String CERT_VARIABLE = "ETCD_AGENTCTL_CERT";
     private static final String KEY_VARIABLE = "ETCD_AGENTCTL_KEY";
@@ -112,14 +112,15 @@ final class AgentOptions {
                 .orElseThrow(() -> usage("To reach a remote agent, add " + option + " or set " + variable + "."));
     }
 
-    /** Returns the value of an environment variable. An empty value counts as unset. */
+    /** Returns the value of an environment variable. An empty value is treated as unset. */
     private Optional<String> variable(String name) {
         return Optional.ofNullable(environment.get(name)).filter(value -> !value.isEmpty());
     }
 
     /**
-     * Rejects {@code --host} for commands that read local files, whose output could be mistaken for the remote host's.
-     * The variable is ignored, so that a controller can inspect a snapshot that it has downloaded.
+     * Rejects {@code --host} for commands that read local files, because their output could be mistaken for that of the
+     * remote host. ETCD_AGENTCTL_HOST is ignored, so that a snapshot can be inspected on the machine that downloaded
+     * it.
      */
     void requireLocalHost() throws CommandException {
         if (host != null) {

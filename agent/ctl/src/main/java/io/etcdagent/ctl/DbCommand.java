@@ -131,8 +131,7 @@ final class DbCommand {
         }
 
         /**
-         * Returns a hint that names the keys with the largest history, if old revisions take more space than current
-         * values.
+         * Returns a hint listing the keys with the largest history if old revisions use more space than current values.
          */
         private static List<String> describeOldRevisions(MvccStore.Keys result, long currentBytes) {
             long bytes =
@@ -397,7 +396,7 @@ final class DbCommand {
                                 "etcd-agentctl db check --file " + ShellWords.quote(file.toString())));
     }
 
-    /** Formats the given corruptions, followed by the number of omitted ones. */
+    /** Formats the given corruptions, followed by the number that were omitted. */
     private static List<String> formatCorruptions(List<Corruption> corruptions, long count) {
         List<String> lines = new ArrayList<>();
         corruptions.forEach(corruption -> lines.add("Offset " + corruption.offset() + ": " + corruption.problem()));

@@ -73,7 +73,7 @@ final class EtcdAgentCtl {
     private final Terminal terminal;
     private final InstantSource clock;
 
-    /** Created lazily, because help and the commands that read files need no agent. */
+    /** Created lazily, because help and the offline commands do not need an agent. */
     private @Nullable AgentClient agent;
 
     private @Nullable ParseResult parseResult;
@@ -109,7 +109,7 @@ final class EtcdAgentCtl {
         }
     }
 
-    /** Returns the client for the agent that the options select. */
+    /** Returns the client for the selected agent. */
     AgentClient agent() throws CommandException {
         if (agent == null) {
             agent = new AgentClient(agentOptions.transport(), timeout);
@@ -117,7 +117,7 @@ final class EtcdAgentCtl {
         return agent;
     }
 
-    /** Returns etcd's user, which owns the socket's directory, unless that is root or the current user. */
+    /** Returns the etcd user (the owner of the socket directory), or empty if it is root or the current user. */
     Optional<UserPrincipal> findOtherEtcdUser() throws IOException {
         Path directory = agentOptions.defaultSocket().resolveSibling(".");
         if (!Files.exists(directory)) {
@@ -166,7 +166,7 @@ final class EtcdAgentCtl {
         return parseResult == null ? Optional.empty() : FollowUpCommand.forRetry(gates, parseResult);
     }
 
-    /** Adds the {@link #retryCommand} to a refusal, if there is one. */
+    /** Adds the {@link #retryCommand}, if any, to a refusal notice. */
     Notice withRetryStep(Notice refusal, List<GateView> gates) {
         if (gates.stream().allMatch(GateView::passed)) {
             return refusal;
@@ -183,7 +183,7 @@ final class EtcdAgentCtl {
         return ExitCode.FAILED;
     }
 
-    /** Fails if the operator cannot be asked for confirmation. */
+    /** Throws if there is no interactive terminal for a confirmation prompt. */
     void requireInteractive() throws CommandException {
         if (!terminal.interactive()) {
             throw CommandException.usage(

@@ -18,8 +18,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Follows an event stream to its last event, reconnecting as needed. Operations and rollouts survive a restart of the
- * agent.
+ * Follows an event stream to its last event. Reconnects as needed, because operations and rollouts continue across
+ * agent restarts.
  */
 final class EventFollower<T extends Record> {
 
@@ -45,7 +45,7 @@ final class EventFollower<T extends Record> {
     private @Nullable Long disconnectedAtNanos;
 
     /**
-     * Creates a follower without connecting.
+     * Creates an instance without connecting.
      *
      * @param statusListener receives messages about lost and restored connections
      */
@@ -83,7 +83,7 @@ final class EventFollower<T extends Record> {
         }
     }
 
-    /** Reads from one connection. Returns the last event, or empty if the connection was lost first. */
+    /** Reads from one connection. Returns the last event, or empty if the connection is lost before that event. */
     private Optional<T> readEvents(Consumer<T> listener) throws AgentException, CommandException, InterruptedException {
         String reason = "The agent closed the connection.";
         try (EventStream<T> events = source.open()) {

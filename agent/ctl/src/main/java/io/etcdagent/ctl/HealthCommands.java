@@ -164,7 +164,7 @@ final class HealthCommands {
             return lines;
         }
 
-        /** Formats a warning. A long one is printed with one sentence per line. */
+        /** Formats a warning. Long warnings are split into one sentence per line. */
         private static List<String> formatWarning(String warning) {
             List<String> sentences = warning.length() > MAX_WARNING_LENGTH
                     ? List.of(SENTENCE_BREAK.split(warning, -1))
@@ -193,7 +193,7 @@ final class HealthCommands {
                 return List.of("No agents are registered.");
             }
             Table table = new Table("MEMBER", "NAME", "HOST", "AGENT", "SINCE");
-            // Use the numeric order of member IDs, as the member list does.
+            // Sort numerically by member ID to match the member list.
             Comparator<AgentView> byMemberId = Comparator.comparing(
                     AgentView::memberId,
                     Comparator.comparingInt(String::length).thenComparing(Comparator.naturalOrder()));
@@ -233,8 +233,8 @@ final class HealthCommands {
     }
 
     /**
-     * Omits the reason that describes a stop or a reboot lock, because the disruption is printed separately. Keeps it
-     * if it is the only reason.
+     * Omits the reason that describes a stop or a reboot lock, because the disruption is printed separately. The reason
+     * is kept if there are no others.
      */
     private static ClusterHealth omitMaintenanceReason(ClusterHealth cluster, @Nullable DisruptionView disruption) {
         if (disruption == null || !disruption.kind().needsExplicitStart()) {
@@ -262,7 +262,7 @@ final class HealthCommands {
         if (!unit.isDown()) {
             lines.add(formatUnit(unit));
         } else if (unit.since() != null) {
-            // The node's reasons already give the state of a unit that is down.
+            // If the unit is down, the node's reasons already include its state.
             lines.add("Unit " + unit.name() + " last changed state at " + unit.since() + formatPid(unit));
         }
         ExternalChange externalChange = node.externalChange();
@@ -284,7 +284,7 @@ final class HealthCommands {
         lines.add(subject + " is " + color.apply(verdict.wireName()));
         for (String reason : reasons) {
             if (printedReasons.isEmpty()) {
-                // The worst finding belongs in the first line.
+                // Append the most severe finding to the first line.
                 lines.set(0, lines.get(0) + ": " + reason);
             } else if (!printedReasons.contains(reason)) {
                 lines.add("  " + reason);

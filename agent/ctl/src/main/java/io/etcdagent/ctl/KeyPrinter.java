@@ -36,12 +36,10 @@ final class KeyPrinter {
 
     private static final int MAX_LEASE_KEYS_SHOWN = 3;
 
-    /**
-     * The limit applies separately to leases with and without keys, because some clients grant a lease for every write.
-     */
+    /** Applies separately to leases with and without keys, because some clients create a lease for every write. */
     private static final int MAX_LEASES_SHOWN = 20;
 
-    /** With this many leases, the listed ones are no longer representative, so a summary follows. */
+    /** The lease count at which a grouped summary is added, because the listed leases are no longer representative. */
     private static final int MIN_LEASES_FOR_GROUPS = 1000;
 
     private static final int[] COLUMN_WIDTHS = {12, 12, 8, 16, 8};
@@ -78,7 +76,9 @@ final class KeyPrinter {
         return ExitCode.OK;
     }
 
-    /** Formats a row with fixed column widths, because millions of keys cannot be buffered to measure them. */
+    /**
+     * Formats a row with fixed column widths, because computing the widths would require buffering millions of keys.
+     */
     private static String formatRow(String key, String... fields) {
         StringBuilder line = new StringBuilder(128);
         for (int i = 0; i < COLUMN_WIDTHS.length; i++) {

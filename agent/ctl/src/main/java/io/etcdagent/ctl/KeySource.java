@@ -12,8 +12,8 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * A stream of etcd data from an agent or a database file. Both use the line format of the API, so the same code prints
- * them.
+ * A stream of etcd data from an agent or a database file. Both sources use the API's line format, so they can share the
+ * printing code.
  *
  * @param warning a warning to print to standard error, so that it is visible even if the output is redirected
  */
@@ -61,7 +61,7 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
                 () -> {});
     }
 
-    /** Returns a reader of the lines, followed by the problem if there is one, or else by a trailer. */
+    /** Returns a reader that yields the lines and then either the problem, if present, or a trailer. */
     private static LineReader toReader(Stream<InspectLine> lines, Optional<Problem> problem) {
         Iterator<InspectLine> iterator = lines.iterator();
         long[] count = {0};

@@ -17,7 +17,7 @@ final class LeaseGroups {
 
     private static final int MAX_GROUPS_SHOWN = 10;
 
-    /** The same as the default of {@code prefixes}. */
+    /** Matches the default depth of the {@code prefixes} command. */
     private static final int PREFIX_DEPTH = 2;
 
     private record Group(long grantedSeconds, String prefix) {}
@@ -34,7 +34,7 @@ final class LeaseGroups {
         }
     }
 
-    /** Never includes the last segment of the key, which is usually unique. */
+    /** Returns the prefix to group by. It excludes the last segment of the key, which is usually unique. */
     private static String prefix(String key) {
         int end = key.startsWith("/") ? 1 : 0;
         for (int depth = 0; depth < PREFIX_DEPTH && key.indexOf('/', end) >= 0; depth++) {

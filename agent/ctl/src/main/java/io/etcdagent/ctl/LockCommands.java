@@ -147,8 +147,8 @@ final class LockCommands {
     }
 
     /**
-     * Formats a disruption record. The record is written before etcd is stopped and removed after etcd is back, so only
-     * a completed stop implies that the member is down.
+     * Formats a disruption record. The record is written before etcd is stopped and removed after etcd is running
+     * again, so only a completed stop implies that the member is down.
      */
     static List<String> formatDisruption(DisruptionView disruption) {
         String state = switch (disruption.kind()) {
@@ -179,7 +179,7 @@ final class LockCommands {
                 formatOperation(disruption));
     }
 
-    /** Formats the operation that wrote a disruption record, as an indented line. */
+    /** Returns an indented line that describes the operation that wrote a disruption record. */
     static String formatOperation(DisruptionView disruption) {
         return "  Operation " + disruption.operation() + ", fencing token " + Long.toUnsignedString(disruption.token())
                 + ", requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason());

@@ -76,7 +76,8 @@ public final class Main {
      * Runs a command line and returns the exit status.
      *
      * <p>Only the commands that appear in the arguments are instantiated, because building the full command tree takes
-     * longer than a typical request. If none appears, as for help or a typo, all are instantiated.
+     * longer than a typical request. If the arguments contain no known command (for example, {@code --help} or a typo),
+     * all commands are instantiated.
      */
     static int run(Terminal terminal, Map<String, String> environment, InstantSource clock, String... arguments) {
         List<String> argumentList = List.of(arguments);

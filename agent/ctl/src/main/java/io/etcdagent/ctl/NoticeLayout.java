@@ -61,7 +61,7 @@ final class NoticeLayout {
                 false);
     }
 
-    /** Formats passed and failed gates with their status, omitting those that fail only because of another. */
+    /** Formats passed and failed gates with their status. Omits failures that are caused by another gate. */
     static List<String> formatAllGates(List<GateView> gates) {
         return formatGateTable(gates, true);
     }

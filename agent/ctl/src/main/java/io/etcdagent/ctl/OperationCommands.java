@@ -172,7 +172,7 @@ final class OperationCommands {
 
         /**
          * Returns the disruption record if it belongs to a stop or a reboot lock of the local member. Ignores the
-         * record of a failed attempt to acquire the lock, because the agent is about to remove it.
+         * record of a failed attempt to acquire the lock, because the agent is about to remove that record.
          */
         private static Optional<DisruptionView> findLocalDisruption(EtcdAgentCtl ctl)
                 throws AgentException, CommandException {

@@ -48,7 +48,7 @@ final class OperationRunner {
      * Runs an operation that needs confirmation. Without {@code --dry-run} or {@code --yes}, shows a dry run first, and
      * continues only if there is something to do and the operator confirms it.
      *
-     * @param prompt returns the question for the result of the dry run
+     * @param prompt builds the confirmation prompt from the result of the dry run
      */
     ExitCode runIfConfirmed(
             OperationRequest request,
@@ -97,7 +97,7 @@ final class OperationRunner {
         return operation;
     }
 
-    /** Submits the request. If the agent restarts first, waits for it and repeats the request with the same key. */
+    /** Submits the request. If the agent is restarting, retries with the same idempotency key. */
     private OperationView submit(OperationRequest request)
             throws AgentException, CommandException, InterruptedException {
         String idempotencyKey = UUID.randomUUID().toString();
@@ -183,7 +183,7 @@ final class OperationRunner {
         };
     }
 
-    /** Prints each event once, although the agent replays all events after a reconnect. */
+    /** Prints events, skipping the duplicates that the agent replays after a reconnect. */
     private final class EventPrinter implements Consumer<OperationEvent> {
 
         private @Nullable OperationEvent previous;
@@ -198,7 +198,7 @@ final class OperationRunner {
                 terminal.print(ctl.toJsonLine(event));
             } else if (operation.state() == OperationState.RUNNING
                     && (event.output() != null || !isDuplicate(operation))) {
-                // The final event is printed as the result.
+                // The final event is skipped here because it is printed separately as the result.
                 terminal.print(format(event));
             }
             previous = event;

@@ -23,7 +23,7 @@ final class RequestOptions {
             return reason;
         }
 
-        /** Returns the reason, which the given command or option requires. */
+        /** Returns the reason, or throws a usage error that names {@code requiredBy} if the reason is missing. */
         String require(String requiredBy) throws CommandException {
             if (reason == null || reason.isBlank()) {
                 throw CommandException.usage(requiredBy + " requires --reason TEXT for the audit log.");
@@ -67,7 +67,7 @@ final class RequestOptions {
         }
     }
 
-    /** The options that select the hook to run while etcd is stopped, and that make the restart conditional. */
+    /** The options for running a hook while etcd is stopped and for conditional restarts. */
     static final class HookOptions {
 
         @Option(

@@ -85,7 +85,7 @@ final class RolloutCommands {
             if (members == null) {
                 return null;
             }
-            // Not split by picocli: that would turn a single comma into an empty list, which means all members.
+            // Split manually, because picocli would parse a lone comma as an empty list, which selects all members.
             List<String> names =
                     Stream.of(members.split(",", -1)).map(String::strip).toList();
             if (names.contains("")) {

@@ -62,14 +62,14 @@ final class RolloutFormatter {
         boolean failuresExplained = isPausedByExplainedFailures(rollout, notice);
         String headline = failuresExplained ? formatTitle(rollout) + " was paused automatically." : notice.summary();
         Notice summary = new Notice(headline, notice.details(), List.of());
-        // The summary of a successful rollout already has the counts.
+        // The summary of a successful rollout already includes the counts.
         if (rollout.state() != RolloutState.PLANNED && rollout.state() != RolloutState.SUCCEEDED) {
             summary = summary.withDetail(failuresExplained ? formatSucceeded(rollout) : formatProgress(rollout));
         }
         return NoticeLayout.format(summary, color(rollout.state()));
     }
 
-    /** Returns whether failed members paused the rollout, and the details of the notice name all of them. */
+    /** Returns whether the rollout was paused by member failures that are all listed in the notice details. */
     private static boolean isPausedByExplainedFailures(RolloutView rollout, Notice notice) {
         String details = String.join(" ", notice.details());
         return rollout.state() == RolloutState.PAUSED
@@ -91,8 +91,8 @@ final class RolloutFormatter {
     }
 
     /**
-     * Formats the changes since the previous state, for output that is not a terminal. A member gets a line when it
-     * starts, when the gates that block it change, and when it finishes.
+     * Formats the changes since the previous state, for output that is not a terminal. A line is printed when a
+     * member's operation starts, when its blocking gates change, and when it finishes.
      *
      * @param previous the previous state, or null to print the title first
      */
@@ -170,7 +170,7 @@ final class RolloutFormatter {
         }
         List<String> lines = new ArrayList<>();
         lines.add("Target version: " + upgrade.targetVersion());
-        // The notes of an upgrade are precautions, so they precede its progress.
+        // Upgrade notes describe precautions, so print them before the progress.
         if (rollout.state() != RolloutState.SUCCEEDED) {
             lines.addAll(formatNotes(rollout));
         }
@@ -218,7 +218,7 @@ final class RolloutFormatter {
         return table.lines();
     }
 
-    /** Returns a text such as {@code 1 of 3 members restarted, 1 failed}. The total excludes skipped members. */
+    /** Returns a string such as {@code 1 of 3 members restarted, 1 failed}. The total excludes skipped members. */
     private static String formatProgress(RolloutView rollout) {
         int failed = rollout.membersInState(RolloutMemberState.FAILED).size();
         int skipped = rollout.membersInState(RolloutMemberState.SKIPPED).size();
@@ -285,7 +285,9 @@ final class RolloutFormatter {
                 .orElse("");
     }
 
-    /** Returns the member's message or, if it succeeded, only the space that a defragmentation freed. */
+    /**
+     * Returns the member's message. For a member that succeeded, returns the space freed by defragmentation, if any.
+     */
     private static String formatDetail(RolloutView rollout, RolloutMemberView member) {
         if (member.state() == RolloutMemberState.FAILED && hasFailureDetails(rollout)) {
             return "";
@@ -297,15 +299,15 @@ final class RolloutFormatter {
         return dbSize == null ? "" : describeFreedSpace(dbSize);
     }
 
-    /** Returns a text such as {@code freed 12.3 MiB (40.1 MiB -> 27.8 MiB)}. */
+    /** Returns a string such as {@code freed 12.3 MiB (40.1 MiB -> 27.8 MiB)}. */
     private static String describeFreedSpace(DbSizeChange dbSize) {
         long bytes = dbSize.bytesBefore() - dbSize.bytesAfter();
-        // A file without free pages can even grow slightly.
+        // Defragmentation can slightly enlarge a file that has no free pages.
         return "freed " + (bytes > 0 ? FileSize.format(bytes) : "nothing") + " ("
                 + FileSize.format(dbSize.bytesBefore()) + " -> " + FileSize.format(dbSize.bytesAfter()) + ')';
     }
 
-    /** Formats the notes, the failed gates and logs of failed members, and the next commands. */
+    /** Formats the notes, the failed gates and suggested steps of failed members, and the next commands. */
     private static List<String> formatFooter(RolloutView rollout) {
         List<String> lines = new ArrayList<>();
         List<NextStep> steps = new ArrayList<>(NoticeLayout.remedySteps(rollout.gates()));

@@ -58,8 +58,8 @@ final class SnapshotTarget {
     /**
      * Checks that the file can be created, before a snapshot is requested.
      *
-     * @param etcdUser etcd's user, unless that is root or the current user. It chooses the content of the snapshot, so it
-     *     must not also be able to choose the directory
+     * @param etcdUser the etcd user, or empty if it is root or the current user. This user controls the content of the
+     *     snapshot, so it must not be able to redirect the destination as well
      */
     void validate(Optional<UserPrincipal> etcdUser) throws CommandException, IOException {
         if (Files.isDirectory(file)) {
@@ -91,7 +91,7 @@ final class SnapshotTarget {
         }
     }
 
-    /** Returns a directory or symbolic link through which the user can change what an absolute path resolves to. */
+    /** Returns a directory or symbolic link that the user could modify to redirect the given absolute path. */
     private static Optional<Path> findRedirectable(Path path, UserPrincipal user) throws IOException {
         Path parent = Path.of("/");
         for (Path name : path) {

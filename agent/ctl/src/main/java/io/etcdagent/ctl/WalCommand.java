@@ -131,7 +131,7 @@ final class WalCommand {
         }
     }
 
-    /** Formats a corruption and, unless it prevents etcd from starting, how etcd handles it. */
+    /** Formats a corruption. If etcd can still start, also describes how etcd handles the corruption. */
     private static List<String> formatCorruption(WalCorruption corruption) {
         return switch (corruption.etcdAction()) {
             case TRUNCATE ->

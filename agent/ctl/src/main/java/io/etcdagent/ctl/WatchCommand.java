@@ -91,8 +91,8 @@ final class WatchCommand implements Subcommand {
     }
 
     /**
-     * Suggests a command that resumes the watch. It starts at the revision of the last event, which may contain more
-     * events, so events can be repeated but are never skipped.
+     * Suggests a command that resumes the watch. The command starts at the revision of the last event, because one
+     * revision can contain several events. Events may therefore be repeated, but are never skipped.
      */
     @Override
     public Optional<NextStep> nextStep(AgentException failure) {

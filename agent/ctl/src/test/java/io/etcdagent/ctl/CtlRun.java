@@ -57,7 +57,7 @@ final class CtlRun {
                             Map.of(AgentOptions.SOCKET_VARIABLE, socket.toString()),
                             InstantSource.system(),
                             split(commandLine));
-                    // Output with --raw need not end with a newline.
+                    // Output with --raw might not end with a newline.
                     out.close();
                     return code;
                 },

@@ -15,7 +15,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** Transcripts of outages and their repair. Each test has its own three-member cluster. */
+/** Transcripts of outages and recovery. Each test has its own three-member cluster. */
 final class FailureGoldenIT {
 
     @Test
@@ -49,7 +49,7 @@ final class FailureGoldenIT {
 
     @Test
     @Tag("long")
-    void restart_memberDoesNotComeBack_matchesGoldenFile() throws Exception {
+    void restart_memberFailsToStart_matchesGoldenFile() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(3)) {
             Node node = cluster.node(3);
             Path data = node.agent().dataDirectory().resolve("member");

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Transcripts of {@code db} and {@code wal}, which read files and need no agent. */
 final class FileCommandsGoldenTest {
 
-    /** A Kubernetes Service in the protobuf encoding in which Kubernetes stores it in etcd. */
+    /** A Kubernetes Service in the protobuf encoding that Kubernetes uses in etcd. */
     static final String KUBERNETES_SERVICE = "k8s\0\n\r\n\2v1\22\7Service\22\24\n\22\n\3web\22\0\32\11namespace";
 
     private static final int PAGE_SIZE = 4096;

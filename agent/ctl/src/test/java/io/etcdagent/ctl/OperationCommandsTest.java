@@ -137,8 +137,8 @@ final class OperationCommandsTest extends CtlFixture {
     }
 
     /**
-     * The record of a failed attempt to acquire the lock is about to be removed, so it must not count as holding the
-     * lock.
+     * A disruption record left by a failed lock acquisition is about to be removed, so the lock must not be treated as
+     * held.
      */
     @Test
     void rebootLockAcquire_recordOfFailedAcquisition_isNotTreatedAsHeld() throws IOException {

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests which directories are refused because etcd's user could redirect them. */
+/** Tests that a target directory is rejected if the etcd user could replace it. */
 class SnapshotTargetTest {
 
     @TempDir
@@ -31,7 +31,7 @@ class SnapshotTargetTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"755", "1777"})
-    void parentThatProtectsItsEntries_isAccepted(String mode) throws IOException {
+    void parentNotWritableByOthersOrSticky_isAccepted(String mode) throws IOException {
         Path daily = createInParent(mode);
 
         assertDoesNotThrow(() -> validate(daily));

@@ -15,7 +15,7 @@ import java.util.function.UnaryOperator;
  * A terminal session that is compared with a golden file in {@code src/test/resources/golden}.
  *
  * <p>In the file, {@code #} starts a comment, {@code $} a command, and {@code !} a line of standard error. The last
- * line of each command has its exit status and, if the agent responded with a problem, the problem type.
+ * line of each command shows its exit status and, if the agent responded with a problem, the problem type.
  *
  * <p>After an intended change, run the tests with {@code -Dgolden.write} to regenerate the files, and review the diff.
  */

@@ -13,7 +13,7 @@ public final class CorruptionCollector implements Consumer<Corruption> {
 
     private static final int MAX_RETAINED = 20;
 
-    /** A set, because the same corrupt page may be read several times. */
+    /** Deduplicates reports, because the same corrupt page may be read several times. */
     private final Set<Corruption> corruptions = new LinkedHashSet<>();
 
     @Override

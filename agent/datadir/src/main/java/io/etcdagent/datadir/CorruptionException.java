@@ -8,7 +8,7 @@ public final class CorruptionException extends Exception {
     private final Corruption corruption;
 
     public CorruptionException(Corruption corruption) {
-        // No stack trace: a corrupt file causes thousands of these, and only the file offset matters.
+        // Omit the stack trace. A corrupt file can cause thousands of exceptions, and only the file offset matters.
         super(corruption.toString(), null, false, false);
         this.corruption = corruption;
     }

@@ -14,7 +14,7 @@ import java.util.Map;
  */
 public record AgentProgram(String mainClass, Map<String, String> environment, List<String> launcher) {
 
-    /** The environment variable that holds the directory of a test agent's child etcd process. */
+    /** The environment variable that specifies the directory for the etcd process that a test agent launches. */
     public static final String ETCD_DIRECTORY_VARIABLE = "CHILD_ETCD_DIR";
 
     public AgentProgram(String mainClass, Map<String, String> environment) {
@@ -26,7 +26,10 @@ public record AgentProgram(String mainClass, Map<String, String> environment, Li
         return new AgentProgram("io.etcdagent.daemon.ChildProcessMain", Map.of());
     }
 
-    /** Returns an installed executable. It runs in its own session, unaffected by Ctrl-C or a closed terminal. */
+    /**
+     * Returns a program for an installed executable. The program runs in its own session, unaffected by Ctrl-C or a
+     * closed terminal.
+     */
     public static AgentProgram fromExecutable(Path program, Map<String, String> environment) {
         return new AgentProgram(program.toAbsolutePath().toString(), environment, List.of("setsid"));
     }

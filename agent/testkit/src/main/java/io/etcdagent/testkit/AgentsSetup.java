@@ -10,7 +10,7 @@ import java.util.Optional;
  * @param links whether all connections from agents to members go through a {@link Link}
  * @param program the default agent program
  * @param etcdSettings additional environment variables for etcd
- * @param remoteCa if present, the CA for the server and client certificates, which also enables the remote listeners
+ * @param remoteCa the CA for the server and client certificates; setting it enables the remote listeners
  * @param embedded if present, runs the agents in the test JVM instead of launching {@code program}
  */
 public record AgentsSetup(
@@ -23,7 +23,7 @@ public record AgentsSetup(
 
     /**
      * Runs an agent in the test JVM. An embedded agent starts in 0.1 s instead of 2 s, but cannot be killed or frozen.
-     * To do either, first restart it as a process with {@link TestAgent#start(AgentProgram)}.
+     * To kill or freeze it, first restart it as a process with {@link TestAgent#start(AgentProgram)}.
      */
     @FunctionalInterface
     public interface EmbeddedAgent {

@@ -15,7 +15,7 @@ public final class Await {
     private Await() {}
 
     /**
-     * Polls until the result satisfies the condition. An exception from the supplier counts as not satisfied.
+     * Polls until the result satisfies the condition. Polling continues if the supplier throws an exception.
      *
      * @param description the expected condition, for the failure message
      * @param timeout the expected maximum on an idle machine, before scaling

@@ -60,7 +60,7 @@ public final class ClusterIdObserver implements AutoCloseable {
                     .getClusterId();
             recordClusterId(Long.toHexString(clusterId), endpoint.getHost());
         } catch (StatusRuntimeException e) {
-            // The backoff would hide a member that serves only briefly.
+            // Reconnect without backoff, so that a member that is up only briefly is not missed.
             channel.resetConnectBackoff();
         }
     }

@@ -61,7 +61,7 @@ public final class EtcdProcess {
         return directory.resolve("data");
     }
 
-    /** Returns the file with the output of all invocations. */
+    /** Returns the file with the output of all invocations of etcd. */
     public Path logFile() {
         return directory.resolve("etcd.log");
     }
@@ -135,12 +135,12 @@ public final class EtcdProcess {
                 .getAsLong();
     }
 
-    /** Returns whether /health reports a quorum and no alarms. False if the member is unreachable. */
+    /** Returns whether /health reports a quorum and no alarms. Returns false if the member is unreachable. */
     public boolean isHealthy() {
         return metrics.isHealthy();
     }
 
-    /** Returns whether the member is the leader. False if it is unreachable. */
+    /** Returns whether the member is the leader. Returns false if it is unreachable. */
     public boolean isLeader() {
         return metrics.isLeader();
     }

@@ -75,7 +75,7 @@ public record Etcdctl(URI endpoint) {
         return id.group(1);
     }
 
-    /** Removes a member. Retries, because etcd refuses until the others have been connected for five seconds. */
+    /** Removes a member. Retries, because etcd refuses until the other members have been connected for 5 s. */
     public void removeMember(String id, Duration timeout) {
         Await.until(
                 "etcd accepts the removal",

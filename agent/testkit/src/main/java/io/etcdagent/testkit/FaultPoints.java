@@ -61,7 +61,7 @@ public final class FaultPoints {
         Await.until("the agent reaches the fault point", TIMEOUT, () -> Files.exists(reachedFile));
     }
 
-    /** Returns whether the agent is blocked, or was when it died. */
+    /** Returns whether the agent is blocked at the fault point or died while blocked there. */
     public boolean isReached() {
         return Files.exists(reachedFile);
     }

@@ -14,8 +14,8 @@ import java.util.concurrent.locks.StampedLock;
  * A TCP proxy from one agent to one member that can simulate a network partition. Not thread-safe.
  *
  * <p>It differs from a real network in two ways. If the member is down, connections are accepted and then reset instead
- * of refused. During a partition, the kernel still acknowledges data until its buffers fill up, so the agent sees
- * missing responses but never a TCP timeout.
+ * of refused. During a partition, the kernel still acknowledges data until its buffers fill up, so the agent receives
+ * no responses but never gets a TCP timeout.
  */
 public final class Link implements AutoCloseable {
 

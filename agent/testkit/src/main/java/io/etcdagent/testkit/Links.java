@@ -7,9 +7,9 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * A {@link Link} from every agent to every member, including its own. Members advertise host names, which each agent
- * JVM resolves to its own links through {@code jdk.net.hosts.file}. Peer traffic and direct connections from tests
- * bypass the links. Agents and members are numbered from 1.
+ * A {@link Link} from every agent to every member, including the agent's local member. Members advertise host names,
+ * which each agent JVM resolves to its own links through {@code jdk.net.hosts.file}. Peer traffic and direct
+ * connections from tests bypass the links. Agents and members are numbered from 1.
  */
 final class Links implements AutoCloseable {
 

@@ -52,8 +52,8 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     /**
-     * Like {@link #plain(int)}, but with an election timeout of 2 s instead of 500 ms. For tests of calls that an
-     * election would abort, since a busy disk can stall the leader for longer than 500 ms.
+     * Like {@link #plain(int)}, but with an election timeout of 2 s instead of 500 ms. Use this to test calls that an
+     * election would abort, because a busy disk can stall the leader for longer than 500 ms.
      */
     public static LocalCluster withLongElectionTimeout(int size) {
         // The last occurrence of a flag wins.

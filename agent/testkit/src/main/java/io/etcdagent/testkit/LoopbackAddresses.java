@@ -91,9 +91,9 @@ public final class LoopbackAddresses implements AutoCloseable {
                         .mapToObj(host -> namePrefix + host + "=" + url(scheme, host, PEER_PORT))
                         .collect(Collectors.joining(",")));
         if (EtcdBinaries.minorVersion() > 3) {
-            // The default since 3.5; unsupported in 3.3.
+            // zap is the default logger since etcd 3.5 and is not supported in 3.3.
             settings.put("ETCD_LOGGER", "zap");
-            // Safe for tests: without fsync, only a power failure loses writes, not a killed process.
+            // Disabling fsync is safe in tests, because killing a process does not lose writes.
             settings.put("ETCD_UNSAFE_NO_FSYNC", "true");
         }
         return settings;

@@ -21,7 +21,7 @@ final class MetricsClient {
         this.baseUrl = baseUrl;
     }
 
-    /** Returns whether /health reports a quorum and no alarms. False if the member is unreachable. */
+    /** Returns whether /health reports a quorum and no alarms. Returns false if the member is unreachable. */
     boolean isHealthy() {
         try {
             return get("/health").contains("\"health\":\"true\"");
@@ -36,7 +36,7 @@ final class MetricsClient {
         return matcher.find() ? OptionalLong.of(Long.parseUnsignedLong(matcher.group(1), 16)) : OptionalLong.empty();
     }
 
-    /** Returns whether the member is the leader. False if it is unreachable. */
+    /** Returns whether the member is the leader. Returns false if it is unreachable. */
     boolean isLeader() {
         try {
             return get("/metrics").lines().anyMatch("etcd_server_is_leader 1"::equals);

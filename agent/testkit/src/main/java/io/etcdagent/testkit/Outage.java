@@ -11,23 +11,25 @@ import java.util.Optional;
  */
 public record Outage(String member, Cause cause, Duration start, Optional<Duration> end) {
 
-    /** What stopped etcd, according to its log and the kills that the test declared. */
+    /** The cause of an outage, derived from etcd's log and the kills that the test declared. */
     public enum Cause {
         /** etcd logged a SIGTERM. Tests never send that signal, so it came from an agent. */
         AGENT,
         /** The test killed etcd, and declared the kill to the observer beforehand. */
         TEST,
-        /** etcd exited on its own or from an undeclared SIGKILL. */
+        /** etcd exited on its own or was killed by a SIGKILL that the test did not declare. */
         UNEXPLAINED
     }
 
-    /** Returns whether the outage is attributed to an agent. Unexplained outages conservatively count as planned. */
+    /**
+     * Returns whether the outage is attributed to an agent. Unexplained outages are conservatively treated as planned.
+     */
     public boolean isPlanned() {
         return cause != Cause.TEST;
     }
 
     /**
-     * Returns whether this outage started during another member's outage, excluding the instant at which that ended.
+     * Returns whether this outage started during another member's outage, whose end time is exclusive.
      */
     public boolean startedDuring(Outage other) {
         return !member.equals(other.member)

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * Records when each member was down and why, without relying on the agents. It monitors the processes and etcd's logs;
  * tests declare their own kills through {@link TestAgent#killEtcd}.
  *
- * <p>A frozen or partitioned member does not count as down.
+ * <p>A frozen or partitioned member is not considered down.
  */
 public final class OutageObserver implements AutoCloseable {
 
@@ -26,7 +26,7 @@ public final class OutageObserver implements AutoCloseable {
     private static final long POLL_INTERVAL_MILLIS = 20;
 
     /**
-     * A container that runs a member whose log is not accessible. Its outages end when /health succeeds.
+     * A container that runs a member. The member's log is not accessible, so an outage ends when /health succeeds.
      *
      * @param initPidFile contains the PID of the container's init process in this namespace; absent while it is stopped
      * @param metrics the base URL of the member's plain HTTP health endpoint
@@ -167,7 +167,7 @@ public final class OutageObserver implements AutoCloseable {
     }
 
     /**
-     * A reading of both clocks, used to convert log timestamps.
+     * A reading of the monotonic clock and the wall clock, used to convert log timestamps.
      *
      * @param elapsed the monotonic time since the observer started
      */
@@ -235,7 +235,7 @@ public final class OutageObserver implements AutoCloseable {
 
         /** Processes the events since the previous poll. */
         void poll(Tick lastTick, Tick now) {
-            // Check before reading the log, so that the log of an exited process is complete.
+            // Check for an exit before reading the log, so that the last lines of an exited process are not missed.
             boolean processExited = hasProcessExited();
             for (EtcdLogFollower.LogEvent event :
                     log.map(EtcdLogFollower::readNewEvents).orElse(List.of())) {
@@ -275,8 +275,8 @@ public final class OutageObserver implements AutoCloseable {
         }
 
         /**
-         * Converts a log timestamp to elapsed time. It must fall between the two ticks, or slightly later for lines
-         * written during the poll. Otherwise the wall clock has jumped, and the result is empty.
+         * Converts a log timestamp to elapsed time. The timestamp must fall between the two ticks, or slightly later
+         * for lines written during the poll. Otherwise the wall clock has jumped, and the result is empty.
          */
         private static Optional<Duration> toElapsed(Instant eventTime, Tick lastTick, Tick now) {
             Duration elapsed = now.elapsed().minus(Duration.between(eventTime, now.wallTime()));
@@ -300,8 +300,8 @@ public final class OutageObserver implements AutoCloseable {
         }
 
         /**
-         * Starts an outage unless the member is already down. As an exception, an agent's stop supersedes an outage
-         * with another cause, because the agent may not have known that the member was down.
+         * Starts an outage unless the member is already down. However, a stop by an agent supersedes an outage with
+         * another cause, because the agent may not have detected that the member was down.
          */
         private void startOutage(Cause cause, Duration time) {
             if (currentOutage != null && (cause != Cause.AGENT || currentOutage.cause() == Cause.AGENT)) {

@@ -13,7 +13,7 @@ import java.util.Optional;
 import java.util.function.Predicate;
 
 /**
- * A local process, inspected through proc(5). A zombie counts as exited.
+ * A local process, inspected through proc(5). A zombie process is treated as exited.
  *
  * @param startTicks the start time, which guards against PID reuse
  */

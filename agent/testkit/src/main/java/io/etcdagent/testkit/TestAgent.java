@@ -112,7 +112,7 @@ public final class TestAgent {
         return directory.resolve("etcd.log");
     }
 
-    /** Makes the agent run another executable instead of etcd on future starts. */
+    /** Replaces the etcd binary with another executable, which takes effect the next time etcd starts. */
     public void replaceEtcdBinary(Path executable) {
         try {
             Path link = directory.resolve("etcd.new");
@@ -222,7 +222,7 @@ public final class TestAgent {
         return new MetricsClient(endpoint).sum(metric, "");
     }
 
-    /** Returns the agent's own metrics. */
+    /** Returns the metrics that the agent exports. */
     public Exposition metrics() {
         return Exposition.parse(
                 Commands.run(List.of("curl", "-fsS", "--unix-socket", socket().toString(), "http://agent/metrics")));
@@ -379,7 +379,7 @@ public final class TestAgent {
         }
     }
 
-    /** Kills etcd if it is running. The agent restarts it only on request or on its own startup. */
+    /** Kills etcd if it is running. The agent restarts it only on request or when the agent itself starts. */
     public void destroyEtcd() {
         etcd().ifPresent(etcdProcess -> {
             if (!etcdProcess.destroyForcibly() && etcdProcess.isAlive()) {

@@ -62,7 +62,7 @@ public final class TestAgents implements AutoCloseable {
         return agents.get(index);
     }
 
-    /** Returns all links of an agent, including the one to its own member. Requires a setup with links. */
+    /** Returns all links of an agent, including the link to its local member. Requires a setup with links. */
     public List<Link> links(TestAgent agent) {
         return links.orElseThrow(() -> new IllegalStateException("these agents have no links"))
                 .forAgent(number(agent));
@@ -81,13 +81,13 @@ public final class TestAgents implements AutoCloseable {
         return range.address(number(agent)) + ":" + AgentsSetup.REMOTE_PORT;
     }
 
-    /** Returns the agent that reports its own member as the leader. */
+    /** Returns the agent that reports its local member as the leader. */
     public TestAgent leader() {
         return Await.until("a leader is elected", TIMEOUT, this::leaders, leaders -> leaders.size() == 1)
                 .get(0);
     }
 
-    /** Throws if an agent cannot determine the leader, for example during an election. */
+    /** Returns the agents whose member is the leader. Throws if an agent cannot determine the leader. */
     private List<TestAgent> leaders() throws AgentException {
         List<TestAgent> leaders = new ArrayList<>();
         for (TestAgent agent : agents) {
@@ -170,9 +170,10 @@ public final class TestAgents implements AutoCloseable {
 
     /**
      * Creates an agent on an additional host without starting it. Its etcd bootstraps a standalone cluster, as it would
-     * after a fresh package installation. The other methods ignore this agent, except for {@link #close}.
+     * after a fresh package installation. All other methods except {@link #close} ignore this agent.
      *
-     * @param etcdSettings environment variables that override etcd's defaults for this host; the host itself is appended to {@code ETCD_INITIAL_CLUSTER}
+     * @param etcdSettings environment variables that override etcd's defaults for this host; the new member is appended
+     *     to {@code ETCD_INITIAL_CLUSTER}
      */
     public TestAgent addHost(Map<String, String> etcdSettings) {
         int number = agents.size() + addedHosts.size() + 1;
@@ -195,7 +196,8 @@ public final class TestAgents implements AutoCloseable {
         URI advertisedUrl = links.isEmpty()
                 ? clientUrl
                 : URI.create("http://" + Links.hostName(number) + ":" + LoopbackAddresses.CLIENT_PORT);
-        // Twice etcd's defaults: a busy machine can stall the leader for over a second, and a spurious election changes
+        // Use twice etcd's defaults, because a busy machine can stall the leader for over a second, and a spurious
+        // election changes
         // the order of a rollout. Higher values would raise etcd's minimum lease TTL above what the tests use.
         Map<String, String> etcdSettings =
                 new HashMap<>(Map.of("ETCD_HEARTBEAT_INTERVAL", "200", "ETCD_ELECTION_TIMEOUT", "2000"));

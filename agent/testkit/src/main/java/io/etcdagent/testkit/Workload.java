@@ -29,8 +29,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Writes to a cluster continuously and verifies afterwards that every member has every acknowledged write. Writes with
- * an unknown outcome are ignored. Shares no code with the agent.
+ * Writes to a cluster continuously and then verifies that every acknowledged write is present on all members.
+ * Writes with an unknown outcome are ignored. Shares no code with the agent.
  */
 public final class Workload implements AutoCloseable {
 

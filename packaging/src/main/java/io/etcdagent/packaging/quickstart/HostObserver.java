@@ -21,8 +21,8 @@ import java.util.stream.Stream;
 
 /**
  * Writes to a cluster of test hosts and observes its members from outside, until standard input is closed. Prints
- * "ready" once writes are acknowledged. For each input line, it reads back all writes acknowledged since the previous
- * report, and prints a report:
+ * "ready" once writes are acknowledged. For each input line, it verifies all writes acknowledged since the previous
+ * report and prints a report:
  * <pre>
  * writes 1234
  * lost 0
@@ -46,7 +46,7 @@ final class HostObserver {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final int WRITERS = 4;
 
-    /** Keeps the load small, because many hosts share this machine. */
+    /** Keeps the load low, because many hosts share this machine. */
     private static final Duration WRITE_INTERVAL = Duration.ofMillis(50);
 
     private HostObserver() {}

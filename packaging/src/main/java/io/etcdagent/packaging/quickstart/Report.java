@@ -9,8 +9,8 @@ import java.util.Optional;
 /**
  * The result of the rolling restart.
  *
- * @param lostWrites the number of acknowledged writes that were missing on any member afterwards
- * @param otherProblems problems that cannot be derived from the other components
+ * @param lostWrites the number of acknowledged writes that were missing on any member after the restart
+ * @param otherProblems problems that cannot be derived from the other record components
  */
 record Report(
         List<Row> rows, int acknowledgedWrites, int lostWrites, Duration longestStall, List<String> otherProblems) {

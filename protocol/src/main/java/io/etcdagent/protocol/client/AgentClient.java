@@ -76,7 +76,7 @@ public final class AgentClient {
         return get(Routes.HEALTH, HealthReport.class);
     }
 
-    /** Runs a new health check. If that takes more than a few seconds, returns the latest report instead. */
+    /** Runs a new health check. Returns the latest report instead if the check takes more than a few seconds. */
     public HealthReport freshHealth() throws AgentException {
         return get(Routes.HEALTH + "?fresh=true", HealthReport.class);
     }
@@ -108,7 +108,9 @@ public final class AgentClient {
         return post(Routes.UNLOCK, request, Optional.empty(), LockView.class);
     }
 
-    /** Asks whether a pending systemd job may stop etcd now. If so, the agent has written the record that it needs. */
+    /**
+     * Checks whether a pending systemd job may stop etcd now. If so, any required disruption record has been written.
+     */
     public GuardResponse guard(GuardRequest request) throws AgentException {
         return post(Routes.GUARD, request, Optional.empty(), GuardResponse.class);
     }
@@ -187,7 +189,7 @@ public final class AgentClient {
         return post(Routes.RESUME_ROLLOUT, request, Optional.empty(), RolloutView.class);
     }
 
-    /** Aborts the rollout. A member that is already down is still started. */
+    /** Aborts the rollout. A member that is already down is still started again. */
     public RolloutView abortRollout(RolloutChangeRequest request) throws AgentException {
         return post(Routes.ABORT_ROLLOUT, request, Optional.empty(), RolloutView.class);
     }

@@ -22,7 +22,7 @@ public final class AgentProblemException extends AgentException {
         COMPACTED,
         IDEMPOTENCY_KEY_REUSED,
         NOT_READY,
-        /** The agent restarts to reload etcd's settings. The request can be repeated in a few seconds. */
+        /** The agent is restarting to reload etcd's settings. The request can be retried in a few seconds. */
         RESTARTING,
         /** etcd has no quorum or is unreachable. */
         UNAVAILABLE,

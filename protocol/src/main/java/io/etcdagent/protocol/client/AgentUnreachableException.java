@@ -38,7 +38,7 @@ public final class AgentUnreachableException extends AgentException {
 
     private final Reason reason;
 
-    /** If a cause is given, the message of its root cause is appended. */
+    /** Creates an exception whose message includes the message of the root cause, if any. */
     AgentUnreachableException(Reason reason, String agent, @Nullable Throwable cause) {
         super(
                 (reason == Reason.CONNECTION_LOST ? "Incomplete response from" : "Cannot reach") + " the agent at "

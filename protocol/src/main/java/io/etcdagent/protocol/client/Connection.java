@@ -16,8 +16,9 @@ import java.util.concurrent.TimeUnit;
 /**
  * A Unix socket or TCP connection that a timer thread closes at its deadline.
  *
- * <p>This bounds every blocking call, including connect and the TLS handshake, even if the peer sends data slowly. Only
- * one thread may perform I/O. Interrupting that thread aborts a blocked call, and any thread may close the connection.
+ * <p>The deadline bounds every blocking call, including connect and the TLS handshake, even if the peer sends data
+ * slowly. Only one thread may perform I/O. Interrupting that thread aborts a blocked call, and any thread may close the
+ * connection.
  */
 final class Connection implements AutoCloseable {
 

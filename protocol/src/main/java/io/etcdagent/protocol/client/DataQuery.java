@@ -40,7 +40,7 @@ public final class DataQuery {
         return with("valueBytes=" + bytes);
     }
 
-    /** Sets the number of table levels. */
+    /** Sets the number of prefix levels to report. */
     public DataQuery depth(int levels) {
         return with("depth=" + levels);
     }

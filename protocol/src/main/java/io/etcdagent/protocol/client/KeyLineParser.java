@@ -11,8 +11,9 @@ import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 
 /**
- * A fast path for parsing key and event lines, of which there may be millions. It accepts only the exact format that
- * the agent writes. All other lines are left to the general JSON parser, which is several times slower.
+ * A fast path for parsing key and event lines, since a stream may contain millions of them. This parser accepts only
+ * the exact format that the agent writes. All other lines are left to the general JSON parser, which is several times
+ * slower.
  */
 final class KeyLineParser {
 
@@ -35,8 +36,8 @@ final class KeyLineParser {
     }
 
     /**
-     * Parses a {@link KeyResponse}. The JSON parser limits the length of strings, so it is given only the header if the
-     * rest has the format of a key line.
+     * Parses a {@link KeyResponse}. The JSON parser limits the length of strings, so it parses only the header if this
+     * class can parse the key.
      */
     static KeyResponse parseResponse(byte[] json) throws MalformedMessageException {
         String text = new String(json, StandardCharsets.UTF_8).strip();

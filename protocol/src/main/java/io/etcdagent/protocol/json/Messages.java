@@ -38,7 +38,7 @@ public final class Messages {
 
     private static final Map<Class<?>, List<RecordComponent>> COMPONENTS = new ConcurrentHashMap<>();
 
-    /** Caches the slow annotation lookup, which is only needed for components that were null in a message. */
+    /** Caches the slow annotation lookup, which is needed only for components that were null in a message. */
     private static final Map<RecordComponent, Boolean> NULLABLE = new ConcurrentHashMap<>();
 
     private Messages() {}
@@ -118,7 +118,7 @@ public final class Messages {
             throw malformedJsonError(
                     position(errorMessage, json.length), POSITION.split(errorMessage, 2)[0].strip(), e);
         } catch (NullPointerException e) {
-            // A record that copies a list in its constructor fails before the fields can be checked.
+            // A record that copies a list in its constructor throws if the list is missing, before checkFields runs.
             throw new MalformedMessageException("a required field is missing", e);
         } catch (StackOverflowError e) {
             // The parser skips unknown fields recursively.

@@ -125,7 +125,7 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
 
     /**
      * Wraps a key in the PKCS#8 structure that the JDK requires (RFC 5208: version, algorithm, key). kubeadm, cfssl and
-     * older OpenSSL versions write keys without it.
+     * older OpenSSL versions write keys without this wrapper.
      */
     private static byte[] wrapInPkcs8(byte[] algorithm, byte[] key) {
         return der(0x30, new byte[] {2, 1, 0}, algorithm, der(0x04, key));

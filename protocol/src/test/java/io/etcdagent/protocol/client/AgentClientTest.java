@@ -132,7 +132,7 @@ class AgentClientTest {
                 received.body());
     }
 
-    /** An unavailable node returns its health report with this status. */
+    /** An unavailable node returns its health report with status 503. */
     @Test
     void call_status503WithJsonBody_returnsBody() throws Exception {
         startAgent(FakeAgent.json(503, ALARMS));

@@ -18,8 +18,8 @@ public enum Color {
     private static final List<Color> VALUES = List.of(values());
 
     /**
-     * The character that starts text in this style. {@link #PLAIN}'s marker ends it. The markers are consecutive
-     * Unicode noncharacters, in declaration order.
+     * The character that starts text in this style. {@link #PLAIN}'s marker ends the styled text. The markers are
+     * consecutive Unicode noncharacters, in declaration order.
      */
     private final char marker;
 
@@ -77,7 +77,7 @@ public enum Color {
                 .toString();
     }
 
-    /** The fast path for listings, which may have millions of lines. */
+    /** Checks whether a line needs no escaping. This is the fast path for listings with millions of lines. */
     private static boolean isPrintableAscii(String line) {
         for (int i = 0; i < line.length(); i++) {
             if (line.charAt(i) < ' ' || line.charAt(i) > '~') {

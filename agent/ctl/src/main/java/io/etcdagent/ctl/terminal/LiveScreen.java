@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
 public final class LiveScreen implements AutoCloseable {
 
     // DEC private modes and ECMA-48 sequences. Wrapping is disabled while a frame is drawn, because a wrapped line
-    // would throw off the cursor position of the next frame. Each frame re-enables it, so Ctrl-C leaves it enabled.
+    // would shift the cursor position of the next frame. It is re-enabled after each frame in case of Ctrl-C.
     private static final String NO_WRAP = "\u001b[?7l";
     private static final String WRAP = "\u001b[?7h";
     private static final String CLEAR_DOWN = "\u001b[J";
@@ -48,7 +48,7 @@ public final class LiveScreen implements AutoCloseable {
         draw();
     }
 
-    /** Shows a line below the content until the next call of {@link #show}. */
+    /** Shows a line below the content until the next call to {@link #show}. */
     public synchronized void showNotice(String line) {
         notice = line;
         draw();

@@ -17,7 +17,7 @@ public final class ProgressLine implements AutoCloseable {
         this.terminal = terminal;
     }
 
-    /** Replaces the text, unless it was updated very recently. */
+    /** Replaces the text. Updates are rate-limited. */
     public void update(Supplier<String> text) {
         if (terminal.tty() && System.nanoTime() - lastUpdateNanos > UPDATE_INTERVAL_NANOS) {
             lastUpdateNanos = System.nanoTime();

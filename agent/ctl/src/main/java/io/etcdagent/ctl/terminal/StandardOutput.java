@@ -14,8 +14,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Standard output that keeps the cause of a write failure, which {@link PrintStream} discards. This distinguishes a
- * full disk from a reader such as {@code head} that has closed the pipe.
+ * A standard output stream that records the cause of a write failure, which {@link PrintStream} discards. This
+ * distinguishes a full disk from a reader such as {@code head} that has closed the pipe.
  *
  * <p>Nothing is written after the first failure, because truncated output is better than output with a gap.
  */

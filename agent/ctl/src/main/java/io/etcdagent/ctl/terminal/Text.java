@@ -36,9 +36,9 @@ public final class Text {
     }
 
     /**
-     * Returns the time from {@code startedAt} to {@code endedAt}, or to {@code now} if {@code endedAt} is null. For display
-     * only, because the timestamps may come from different hosts. Returns empty if {@code startedAt} is null or a
-     * timestamp is invalid.
+     * Returns the time from {@code startedAt} to {@code endedAt}, or to {@code now} if {@code endedAt} is null. The
+     * result is for display only, because the timestamps may come from different hosts. Returns empty if {@code
+     * startedAt} is null or a timestamp is invalid.
      */
     public static Optional<Duration> elapsed(@Nullable String startedAt, @Nullable String endedAt, Instant now) {
         if (startedAt == null) {

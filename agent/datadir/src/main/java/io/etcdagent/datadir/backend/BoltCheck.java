@@ -48,7 +48,9 @@ public final class BoltCheck {
     /** The buckets that hold the data. etcd 3.0 and later creates them on its first start. */
     private static final Set<String> REQUIRED_BUCKETS = Set.of("key", "meta");
 
-    /** A snapshot's length is a multiple of this, plus the checksum. etcdutl detects snapshots the same way. */
+    /**
+     * A snapshot's length is a multiple of this size plus the checksum length. etcdutl detects snapshots the same way.
+     */
     private static final int SECTOR_BYTES = 512;
 
     private static final int DIGEST_CHUNK_BYTES = 1 << 20;

@@ -47,9 +47,7 @@ public final class BoltFile implements Closeable {
 
     private static final int MAX_PROBED_PAGE_SIZE = 1 << 25;
 
-    /**
-     * Allows for a leaf with four values of the maximum size, which is 1.5 MiB by default and can be raised to 10 MB.
-     */
+    /** Large enough for a leaf with four maximum-size values (1.5 MiB each by default, configurable up to 10 MB). */
     private static final int MAX_PAGE_BYTES = 1 << 28;
 
     /** Maps the hexadecimal magic number of a compression format to its decompression command. */
@@ -293,7 +291,7 @@ public final class BoltFile implements Closeable {
         return read(Page.HEADER_BYTES, META_BYTES).concat(read((long) pageSize + Page.HEADER_BYTES, META_BYTES));
     }
 
-    /** Rejects empty, compressed and SQLite files with a specific message, because operators often pass them by mistake. */
+    /** Rejects empty, compressed and SQLite files with a specific message, because these are common mistakes. */
     private void rejectOtherFormats() throws IOException, CorruptionException {
         if (channel.size() == 0) {
             throw corruptionException(0, "the file is empty");
@@ -314,8 +312,8 @@ public final class BoltFile implements Closeable {
     }
 
     /**
-     * Reads the page size from a meta page. If the first is invalid, probes for the second, whose offset depends on the
-     * page size.
+     * Reads the page size from a meta page. If the first meta page is invalid, probes for the second one, whose offset
+     * depends on the page size.
      */
     private int findPageSize() throws IOException, CorruptionException {
         Corruption firstError;
@@ -388,7 +386,7 @@ public final class BoltFile implements Closeable {
      */
     final class TreeWalker {
 
-        /** Includes overflow pages. */
+        /** The IDs of the visited pages, including overflow pages. */
         final BitSet visitedPages = new BitSet();
 
         private final Consumer<Corruption> corruptions;

@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class MvccStore {
 
-    /** A read is retried if etcd commits concurrently, which it does at most ten times per second. */
+    /** A read is retried if it overlaps with a commit. etcd commits at most ten times per second. */
     private static final int MAX_ATTEMPTS = 3;
 
     private static final int REVISION_BYTES = 17;
@@ -323,15 +323,16 @@ public final class MvccStore {
      * The hash of the keys up to a revision.
      *
      * @param hash an unsigned 32-bit value
-     * @param compacted the revision of the latest compaction, or 0. Hashes are comparable only if it is the same
+     * @param compacted the revision of the latest compaction, or 0. Two hashes are comparable only if their compact
+     *     revisions match
      */
     @Json
     public record Hash(long hash, long revision, long compacted) {}
 
     /**
-     * Computes the same hash as etcd's HashKV call: a CRC-32C of the bucket's name and its entries. Of the entries up
-     * to the compact revision, etcd includes only those that are still current at the hashed revision, unless no key
-     * exists at that revision.
+     * Computes the same hash as etcd's HashKV call: a CRC-32C of the bucket's name and its entries. Entries up to the
+     * compact revision are included only if they are still current at the hashed revision, or if the keyspace is empty
+     * at that revision.
      *
      * @param requestedRevision the last revision to include, or empty for the latest
      * @throws IOException if the revision is compacted or in the future
@@ -344,7 +345,7 @@ public final class MvccStore {
         crc.update("key".getBytes(StandardCharsets.US_ASCII));
         walk("key", (key, value) -> {
             long main = mainRevision(key);
-            // Newer versions keep the tombstones of the compact revision in the file, but do not hash them.
+            // Newer etcd versions keep the tombstones at the compact revision in the file, but do not hash them.
             boolean isCompactedTombstone = main == compacted && key.size() > REVISION_BYTES;
             boolean isRetained = main > compacted || currentEntries.isEmpty() || currentEntries.contains(key);
             if (main <= revision && isRetained && !isCompactedTombstone) {
@@ -355,14 +356,14 @@ public final class MvccStore {
         return new Hash(crc.getValue(), revision, compacted);
     }
 
-    /** Returns the bucket keys of the entries that hold the value of a key at the revision. */
+    /** Returns the bucket keys of the entries that are current at the given revision. */
     private Set<ByteString> findCurrentEntries(long revision) throws IOException, CorruptionException {
         Map<ByteString, ByteString> entryByName = new HashMap<>();
         walk("key", (key, value) -> {
             if (mainRevision(key) > revision) {
                 return;
             }
-            // etcd indexes a revision bump under the empty name. The bytes are copied, so that no page is retained.
+            // etcd indexes a revision bump under the empty key. The bytes are copied, so that no page is retained.
             ByteString name = isRevisionBump(key, value)
                     ? ByteString.EMPTY
                     : ByteString.copyFrom(parseChange(key, value).key().toByteArray());

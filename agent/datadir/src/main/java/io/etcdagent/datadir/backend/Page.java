@@ -74,7 +74,7 @@ final class Page {
         if (end > bytes.size()) {
             throw corruptionExceptionAtOffset(10, "page " + id + " is too small for its " + count + " elements");
         }
-        // Invariant: the preceding elements do not overlap, and none extends past the offset in "end".
+        // Invariant: the preceding elements do not overlap, and all of them end at or before offset "end".
         for (int index = 0; index < count; index++) {
             long start = dataOffset(index);
             long length = keyLength(index) + valueLength(index);

@@ -10,8 +10,8 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * Inspects the kernel's table of file locks. A running etcd holds a write lock on its latest WAL segment. The lock is
- * looked up rather than tested by acquiring it, because that could prevent etcd from starting.
+ * Inspects the kernel's table of file locks. A running etcd holds a write lock on its latest WAL segment. This class
+ * never tries to acquire the lock, because doing so could prevent etcd from starting.
  */
 public final class LockTable {
 
@@ -63,8 +63,8 @@ public final class LockTable {
     }
 
     /**
-     * Returns the file's device as it appears in /proc/locks and mountinfo. On btrfs, stat(2) reports a device that
-     * appears in neither; the result is then empty, and only the inode is compared.
+     * Returns the file's device as it appears in /proc/locks and mountinfo. Returns empty on btrfs, where stat(2)
+     * reports a device that appears in neither file. In that case, only the inode is compared.
      */
     private Optional<String> device(Path file) throws IOException {
         long device = (Long) Files.getAttribute(file, "unix:dev");
@@ -76,7 +76,9 @@ public final class LockTable {
         }
     }
 
-    /** A file system that is not the default one, such as a simulated one, has its own tables. */
+    /**
+     * Resolves the table's path in the file system of {@code file}, because a simulated file system has its own tables.
+     */
     private static Path inFileSystemOf(Path file, Path table) {
         return file.getFileSystem().getPath(table.toString());
     }

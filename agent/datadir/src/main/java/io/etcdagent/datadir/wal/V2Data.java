@@ -16,12 +16,12 @@ import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 /**
- * The v2 API data that a member would load at its next start. etcd 3.6 does not start with either kind; see
- * its {@code IsMetaStoreOnly} and {@code v2ToV3Request}.
+ * The v2 API data that a member would load at its next start. etcd 3.6 refuses to start if it finds v2 keys or v2
+ * requests (see {@code IsMetaStoreOnly} and {@code v2ToV3Request} in etcd).
  *
  * @param hasKeys whether the latest snapshot has v2 keys, users or roles
- * @param hasRequests whether the WAL has v2 requests after that snapshot. Even a read is logged if it needs a quorum,
- *     as is every request for {@code /health} in etcd 3.4
+ * @param hasRequests whether the WAL has v2 requests after that snapshot. Quorum reads are also written to the WAL,
+ *     including every {@code /health} request in etcd 3.4
  */
 public record V2Data(boolean hasKeys, boolean hasRequests) {
 
@@ -33,7 +33,10 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
     private static final String MEMBERSHIP_DIRECTORY = "0";
     private static final String AUTH_DIRECTORY = "2";
 
-    /** A snappb.Snapshot has a CRC and a raftpb.Snapshot, whose first field is the JSON. Each field starts with two varints. */
+    /**
+     * The number of varints before the JSON. A snappb.Snapshot contains a CRC and a raftpb.Snapshot, whose first field
+     * is the JSON. Each of these three fields starts with two varints.
+     */
     private static final int SNAPSHOT_HEADER_VARINTS = 6;
 
     /**
@@ -57,8 +60,8 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
     }
 
     /**
-     * A v2 request has its method in field 2 and its path in field 3. It is either the entire entry, or field 2 of an
-     * InternalRaftRequest, which then has no field 3.
+     * Checks whether the entry is a v2 client request. A v2 request has its method in field 2 and its path in field 3.
+     * The request is either the entire entry, or field 2 of an InternalRaftRequest, which then has no field 3.
      */
     private static boolean isClientRequest(WalRecord.Entry entry) {
         if (entry.confChange() || entry.data().isEmpty()) {
@@ -78,7 +81,9 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
         }
     }
 
-    /** Streams the v2 store, which can be larger than the heap. */
+    /**
+     * Checks whether the v2 store has keys, users or roles. Streams the store because it can be larger than the heap.
+     */
     private static boolean readHasKeys(Path snapshot) throws IOException {
         try (InputStream bytes = new BufferedInputStream(Channels.newInputStream(MemberFiles.open(snapshot)))) {
             for (int i = 0; i < SNAPSHOT_HEADER_VARINTS; i++) {
@@ -91,7 +96,7 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
                 }
                 return anyChild(reader, name -> switch (name) {
                     case MEMBERSHIP_DIRECTORY -> skip(reader);
-                    // The empty directories of users and roles cannot be deleted.
+                    // Ignore empty user and role directories, because they cannot be deleted.
                     case AUTH_DIRECTORY -> anyChild(reader, directory -> anyChild(reader, entry -> true));
                     default -> anyChild(reader, key -> true);
                 });

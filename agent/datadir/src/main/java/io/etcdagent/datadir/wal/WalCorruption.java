@@ -36,7 +36,7 @@ public record WalCorruption(Kind kind, String file, long offset, String problem,
     }
 
     public enum EtcdAction {
-        /** etcd treats it as a torn write and truncates the WAL at that point. */
+        /** etcd treats the corruption as a torn write and truncates the WAL at that point. */
         TRUNCATE,
         /** etcd refuses to start. */
         REFUSE,

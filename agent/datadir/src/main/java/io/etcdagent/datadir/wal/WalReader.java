@@ -30,8 +30,8 @@ import org.jspecify.annotations.Nullable;
  * {@code server/storage/wal} package). Like etcd, it stops at the first corruption. Memory use is bounded regardless of
  * the lengths in the file. Not thread-safe.
  *
- * <p>If etcd is running, an incomplete final record may be a write in progress. It is retried a few times, and then
- * treated as the end of the WAL rather than as corruption.
+ * <p>If etcd is running, an incomplete final record may be a write in progress. The record is reread a few times and
+ * then treated as the end of the WAL rather than as corruption.
  */
 public final class WalReader implements Closeable {
 
@@ -39,7 +39,7 @@ public final class WalReader implements Closeable {
     @Json
     public record WalPosition(String segment, long offset) {}
 
-    /** The first record of each segment, which holds the CRC of all preceding records. */
+    /** The type of the first record in each segment, which holds the CRC of all preceding records. */
     private static final int CRC_RECORD_TYPE = 4;
 
     /** The protobuf tag of a record's data: field 3, length-delimited. */
@@ -68,7 +68,7 @@ public final class WalReader implements Closeable {
     /** The running CRC of all record data, across segments. */
     private final CRC32C crc = new CRC32C();
 
-    /** The CRC after the last valid record. Initially 0, which accepts any starting value. */
+    /** The CRC after the last valid record. The initial value, 0, means that any starting CRC is accepted. */
     private int lastValidCrc;
 
     private ByteBuffer buffer = ByteBuffer.allocate(BUFFER_BYTES).order(ByteOrder.LITTLE_ENDIAN);
@@ -110,7 +110,7 @@ public final class WalReader implements Closeable {
         return firstSegment;
     }
 
-    /** Returns the end of the last valid record. Accurate only after the end of the WAL or {@link #close}. */
+    /** Returns the end of the last valid record. Accurate only after reading has finished or the reader is closed. */
     public WalPosition position() {
         return position;
     }
@@ -197,8 +197,8 @@ public final class WalReader implements Closeable {
     }
 
     /**
-     * Stops at a bad record, and records it as corruption unless it is a write in progress: a torn record at the end of
-     * a live WAL, followed only by zeros.
+     * Stops at a bad record and reports it as corruption, unless it is a write in progress (a torn record at the end of
+     * a live WAL that is followed only by zeros).
      */
     private void stop(BadRecordException error) throws IOException {
         OpenSegment segment = currentSegment;

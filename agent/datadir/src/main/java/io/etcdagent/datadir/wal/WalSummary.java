@@ -33,8 +33,8 @@ import org.jspecify.annotations.Nullable;
  * @param memberId the owner of the WAL; empty if the metadata is unreadable
  * @param hardState the latest hard state, if any
  * @param end the end of the last valid record
- * @param startSnapshot the snapshot that etcd would start from: the latest that is valid, recorded in the WAL and
- *     committed; empty if etcd would replay from the first entry
+ * @param startSnapshot the snapshot that etcd would start from, which is the latest one that is valid, committed and
+ *     recorded in the WAL. Empty if etcd would replay from the first entry
  * @param lastIndexAtStart the last index that etcd would have after starting
  * @param startable whether the WAL and snapshots allow etcd to start
  */
@@ -105,7 +105,7 @@ public record WalSummary(
         return of(files, locks, limit, record -> {});
     }
 
-    /** Also passes each record to {@code visitor}. */
+    /** Summarizes a WAL and passes each record to {@code visitor}. */
     static WalSummary of(MemberFiles files, LockTable locks, TimeLimit limit, Consumer<WalRecord> visitor)
             throws IOException {
         Builder builder = new Builder(files);

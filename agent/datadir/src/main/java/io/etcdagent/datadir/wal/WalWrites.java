@@ -22,7 +22,7 @@ public final class WalWrites {
     private static final Set<Integer> NON_DATA_REQUESTS =
             Set.of(0, 2, 3, 7, 8, 10, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302);
 
-    /** Bit 0 is the entry at {@link #firstIndex}. */
+    /** One bit per entry, set if the entry may change data. Bit 0 corresponds to {@link #firstIndex}. */
     private final BitSet writes = new BitSet();
 
     private long firstIndex = 1;
@@ -67,7 +67,9 @@ public final class WalWrites {
         writes.set(bit, mayChangeData(entry));
     }
 
-    /** Returns whether applying the entry may change a key, a user or a role. True if it cannot be decoded. */
+    /**
+     * Returns whether applying the entry may change a key, a user or a role. Undecodable entries are treated as writes.
+     */
     private static boolean mayChangeData(WalRecord.Entry entry) {
         if (entry.confChange() || entry.data().isEmpty()) {
             return !entry.confChange();
@@ -80,7 +82,7 @@ public final class WalWrites {
         }
     }
 
-    /** Returns the number of the field that holds the request: the only one besides the ID (1) and the header (100). */
+    /** Returns the field number of the request, which is the only field besides the ID (1) and the header (100). */
     private static int requestField(ProtoMessage message) {
         return message.fields().stream()
                 .filter(number -> number != 1 && number != 100)
@@ -97,7 +99,7 @@ public final class WalWrites {
         return lastIndex;
     }
 
-    /** Counts the writes in an index range. Entries that are not in the WAL count as writes. */
+    /** Counts the writes in an index range. Entries that are missing from the WAL are treated as writes. */
     public long count(long fromExclusive, long toInclusive) {
         if (toInclusive <= fromExclusive) {
             return 0;

@@ -96,7 +96,7 @@ public final class EtcdFixture implements AutoCloseable {
                 .getRevision();
     }
 
-    /** Reads all keys at a revision, or at the latest if it is 0. */
+    /** Reads all keys at the given revision, or at the latest revision if {@code revision} is 0. */
     public List<KeyValue> keys(long revision) {
         List<KeyValue> keys = new ArrayList<>();
         ByteString from = NUL_KEY;

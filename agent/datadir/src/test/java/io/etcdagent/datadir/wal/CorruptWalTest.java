@@ -85,8 +85,8 @@ final class CorruptWalTest {
             WalSummary summary = summarize(bytes);
             if (!isPadding(record, offset) && !isUnusedLengthByte(record, offset)) {
                 assertFalse(summary.corruptions().isEmpty(), "undetected bit flip in byte " + offset);
-                // Two cases are detected only at a later record: the initial CRC, which the next record uses first, and
-                // the record type, which the CRC does not cover.
+                // Two kinds of bit flip are detected only at a later record: in the initial CRC, which is first used by
+                // the next record, and in the record type, which the CRC does not cover.
                 if (record > 0 && offset != record + TYPE_OFFSET) {
                     assertEquals(record, summary.end().offset(), "byte " + offset);
                 }

@@ -34,7 +34,7 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Compares the WAL of a real etcd with the status that it reports. */
+/** Compares the WAL of a real etcd with the status that etcd reports. */
 @Timeout(1200)
 final class WalReaderIT {
 
@@ -101,7 +101,7 @@ final class WalReaderIT {
             assertEquals(Optional.of(snapshots.get(snapshots.size() - 1)), summary.startSnapshot());
             assertTrue(summary.startable());
 
-            // The puts, the delete and the transaction.
+            // The count includes the puts, the delete and the transaction.
             assertEquals(
                     KEY_COUNT + 3,
                     WalWrites.read(Path.of(summary.directory()), LockTable.system())
@@ -197,7 +197,7 @@ final class WalReaderIT {
             assertEquals(List.of(), summary(etcd).corruptions(), "etcd has repaired the WAL");
             assertTrue(summary(etcd).lastIndexAtStart() >= tornSummary.lastIndexAtStart());
 
-            // Corrupt a value. Elsewhere, etcd might hit an invalid length or type first and log a different error.
+            // Corrupt the payload, because etcd might log a different error for an invalid length or type.
             flipBit(segment, findOffset("key10", segment));
             WalSummary corruptSummary = summary(etcd);
             assertFalse(corruptSummary.startable(), corruptSummary::toString);

@@ -89,7 +89,7 @@ final class WalSummaryTest {
                 .formatted(device >> 8 & 0xfff, device & 0xff, Files.getAttribute(segment, "unix:ino"));
     }
 
-    /** During segment rotation, etcd briefly holds the lock on the previous segment only. */
+    /** During segment rotation, etcd briefly locks only the previous segment. */
     @Test
     void summary_onlyPreviousSegmentLocked_isRunning(@TempDir Path procDirectory) throws IOException {
         wal.put(1, 1, "a").save(0);
