@@ -30,8 +30,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Situations in which a {@link BadDay} once found that the advice was a dead end. They are scripted, because the
- * schedule of a seed changes with the code.
+ * Regression tests for situations in which a {@link BadDay} run found that the recovery advice did not repair the
+ * cluster. They are scripted because the schedule that a seed produces changes with the code.
  */
 @Tag("long")
 class AdviceSimulationTest {
@@ -73,7 +73,7 @@ class AdviceSimulationTest {
             }
         }
 
-        /** Loses host2 and host3, rebuilds the cluster on host1, and lets the old cluster return. */
+        /** Powers off host2 and host3, rebuilds the cluster on host1, and then restarts the old cluster. */
         private void split() throws DeadEndException {
             lose(host2, host3);
             repair();
@@ -152,14 +152,14 @@ class AdviceSimulationTest {
         }
     }
 
-    private interface Situation {
-        void create(Cluster cluster) throws Exception;
+    private interface Setup {
+        void apply(Cluster cluster) throws Exception;
     }
 
-    private static void assertRepaired(int size, Situation situation) {
+    private static void assertRepaired(int size, Setup setup) {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler, size);
-            situation.create(cluster);
+            setup.apply(cluster);
             cluster.repair();
         });
     }
@@ -342,7 +342,7 @@ class AdviceSimulationTest {
         });
     }
 
-    /** etcd takes the ID of the new member, so only the diagnosis shows that the WAL is not the installed one. */
+    /** etcd reuses the new member's ID, so only the diagnosis detects that the installed WAL has been replaced. */
     @Test
     void recoveredMemberRestartsWithoutData() {
         assertRepaired(3, cluster -> {

@@ -300,7 +300,7 @@ class AgentSimulationTest {
 
         /**
          * Without faults, a restart must remove its record before it releases the lock, even if it is canceled.
-         * Otherwise the next restart in the queue could be refused because of a finished one.
+         * Otherwise, the stale record could cause the next restart in the queue to be refused.
          */
         private void restartAll() {
             scheduler.addInvariant(
@@ -388,7 +388,7 @@ class AgentSimulationTest {
         Scheduler.runMany(Scheduler.longRuns(300), AgentSimulationTest::randomFaultsScenario);
     }
 
-    /** Gives a restart a reason to abort after it has created its record. Random faults rarely hit this window. */
+    /** Forces a restart to abort after it has created its record. Random faults rarely hit this window. */
     static void abortedRestartScenario(Scheduler scheduler) {
         Cluster cluster = new Cluster(scheduler);
         cluster.injectFreezes = false;
@@ -417,7 +417,7 @@ class AgentSimulationTest {
         Scheduler.runMany(Scheduler.longRuns(20), AgentSimulationTest::abortedRestartScenario);
     }
 
-    /** An agent is frozen just before its stop until it has lost the lock, so that only its record excludes others. */
+    /** Freezes an agent just before it stops etcd. It loses the lock, so only its record blocks other restarts. */
     static void frozenAgentScenario(Scheduler scheduler) {
         Cluster cluster = new Cluster(scheduler);
         cluster.injectFreezes = false;

@@ -28,8 +28,9 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * One random schedule: a cluster of a random size suffers random faults while operators run random commands. When the
- * faults end, a {@link SimulatedOperator} must be able to repair it. {@link BadDayInvariants} watches every step.
+ * A randomized schedule that injects faults into a cluster of random size while operators run random commands. When the
+ * faults end, a {@link SimulatedOperator} must be able to repair the cluster. {@link BadDayInvariants} checks every
+ * step.
  */
 final class BadDay {
 
@@ -37,7 +38,7 @@ final class BadDay {
     private static final List<Fault> WEIGHTED_FAULTS = Stream.of(Fault.values())
             .flatMap(fault -> Collections.nCopies(fault.weight(), fault).stream())
             .toList();
-    /** The faults that need an operator. Combinations of them would be rare among all faults. */
+    /** The faults that require manual repair. Some runs use only these, since they would otherwise rarely coincide. */
     private static final List<Fault> DISASTERS = List.of(
             Fault.DATA_DELETED,
             Fault.DATA_WIPED,
@@ -140,7 +141,7 @@ final class BadDay {
         for (int remaining = 2 + random.nextInt(1 + random.nextInt(MAX_EVENTS)); remaining > 0; remaining--) {
             switch (random.nextInt(8)) {
                 case 0, 1, 2 -> startRandomCommand();
-                case 3 -> startImpatientOperator();
+                case 3 -> startConcurrentOperator();
                 default -> inject(pick(faults));
             }
             runForRandomTime();
@@ -257,14 +258,14 @@ final class BadDay {
         switch (random.nextInt(26)) {
             case 0, 6, 7, 8 -> startRollout(host, pick(List.of(RolloutKind.values())));
             case 1 -> randomVictim().cancel();
-            case 2 -> type(host, "etcd-agentctl backup now");
-            case 3 -> type(host, "etcd-agentctl unlock");
-            case 4 -> type(host, "etcd-agentctl restart --reboot");
+            case 2 -> runAsync(host, "etcd-agentctl backup now");
+            case 3 -> runAsync(host, "etcd-agentctl unlock");
+            case 4 -> runAsync(host, "etcd-agentctl restart --reboot");
             case 5 -> {
                 if (random.nextBoolean()) {
                     host.changeSettings(settings -> settings.withQuota(LARGER_QUOTA_BYTES));
                 }
-                type(host, "etcd-agentctl restart --if-required");
+                runAsync(host, "etcd-agentctl restart --if-required");
             }
             default -> startOperation(host, pick(List.of(OperationKind.values())));
         }
@@ -274,22 +275,22 @@ final class BadDay {
         }
     }
 
-    /** Usually creates the situation that the operation is meant for, and otherwise runs it by mistake. */
+    /** Starts an operation, usually after setting up its precondition. Omitting the setup simulates operator error. */
     private void startOperation(SimulatedHost host, OperationKind kind) {
         boolean justified = random.nextInt(4) != 0;
         SimulatedHost other = randomHost();
         switch (kind) {
-            case RESTART, STOP, START, DEFRAGMENT, LEAVE -> type(host, "etcd-agentctl " + kind.wireName());
-            case REBOOT_LOCK -> type(host, "etcd-agentctl reboot-lock acquire");
+            case RESTART, STOP, START, DEFRAGMENT, LEAVE -> runAsync(host, "etcd-agentctl " + kind.wireName());
+            case REBOOT_LOCK -> runAsync(host, "etcd-agentctl reboot-lock acquire");
             case GUARD -> submitGuardedJob(host, pick(List.of(Job.values())));
-            case RECOVER -> typeAfter(justified, Fault.DATA_WIPED, host, host, "etcd-agentctl recover");
-            case REMOVE -> typeAfter(justified, Fault.HOST_LOST, other, host, "etcd-agentctl remove " + other.name());
-            case REBUILD -> typeAfter(justified, Fault.QUORUM_LOST, host, host, "etcd-agentctl rebuild");
-            case CLEAR_ALARM -> typeAfter(justified, Fault.NOSPACE, host, host, "etcd-agentctl alarms clear");
+            case RECOVER -> runAfter(justified, Fault.DATA_WIPED, host, host, "etcd-agentctl recover");
+            case REMOVE -> runAfter(justified, Fault.HOST_LOST, other, host, "etcd-agentctl remove " + other.name());
+            case REBUILD -> runAfter(justified, Fault.QUORUM_LOST, host, host, "etcd-agentctl rebuild");
+            case CLEAR_ALARM -> runAfter(justified, Fault.NOSPACE, host, host, "etcd-agentctl alarms clear");
             case JOIN -> {
                 String line = "etcd-agentctl join " + host.agentEndpoint()
                         + (random.nextInt(3) == 0 ? " --replace " + other.name() : "");
-                typeAfter(
+                runAfter(
                         false,
                         Fault.ELECTION,
                         host,
@@ -305,7 +306,7 @@ final class BadDay {
                             .withInitialCluster(settings.initialCluster()
                                     .replace(settings.peerUrl().toString(), peerUrl)));
                 }
-                type(host, "etcd-agentctl update-peer-url");
+                runAsync(host, "etcd-agentctl update-peer-url");
             }
         }
     }
@@ -369,36 +370,36 @@ final class BadDay {
         }
     }
 
-    private void typeAfter(boolean injectFault, Fault fault, SimulatedHost victim, SimulatedHost host, String line) {
+    private void runAfter(boolean injectFault, Fault fault, SimulatedHost victim, SimulatedHost host, String line) {
         if (injectFault) {
             inject(fault, victim);
         }
         scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(10)), "notice the problem");
-        type(host, line);
+        runAsync(host, line);
     }
 
-    /** Runs a command in another terminal. Its user usually runs the last printed step, even if it does not apply. */
-    private void type(SimulatedHost host, String line) {
-        boolean insists = random.nextInt(4) != 0;
+    /** Runs a command in the background. The operator usually runs the suggested retry, even if it is inappropriate. */
+    private void runAsync(SimulatedHost host, String line) {
+        boolean retries = random.nextInt(4) != 0;
         terminals.start("terminal", () -> {
             List<NextStep> steps = shell.run(host, line).steps();
             String lastCommand =
                     steps.isEmpty() ? null : steps.get(steps.size() - 1).command();
-            if (insists && lastCommand != null && lastCommand.startsWith(line) && !lastCommand.contains("--force")) {
+            if (retries && lastCommand != null && lastCommand.startsWith(line) && !lastCommand.contains("--force")) {
                 shell.run(host, lastCommand);
             }
         });
     }
 
-    /** Starts an operator who follows the advice while the faults continue. That advice need not succeed. */
-    private void startImpatientOperator() {
+    /** Starts an operator who follows the advice while the faults continue. The repair is allowed to fail. */
+    private void startConcurrentOperator() {
         note("an operator starts to follow the advice");
         statistics.record("operator during the faults");
-        terminals.start("impatient", () -> {
+        terminals.start("concurrent", () -> {
             try {
                 new SimulatedOperator(scheduler, inventory, shell).repair();
             } catch (DeadEndException e) {
-                scheduler.record("the operator gives up");
+                scheduler.record("the concurrent repair failed");
             }
         });
     }
@@ -489,7 +490,7 @@ final class BadDay {
         host.powerOff();
     }
 
-    /** Ends the faults that no command of the product can repair. Lost hosts and lost data stay lost. */
+    /** Ends the faults that no command of the product can repair. Lost hosts and data are not restored. */
     private void endFaults() {
         note("the faults end");
         terminals.kill();
@@ -571,7 +572,7 @@ final class BadDay {
                 .isPresent();
     }
 
-    /** Returns whether a host that is not lost has a data directory or a backup with a write of a client. */
+    /** Returns whether a surviving host has a data directory or a backup that contains a client write. */
     private boolean hasCopyOfData() {
         return inventory.hosts().stream()
                 .filter(host -> !inventory.isLost(host.name()))

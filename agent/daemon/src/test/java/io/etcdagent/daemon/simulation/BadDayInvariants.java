@@ -22,14 +22,14 @@ import java.util.Set;
 
 /**
  * Checks the guarantees of the product against the simulated hosts and members, not against what the agents report.
- * Faults can break some guarantees without any agent, so each check states which faults are exempt.
+ * Some faults can violate a guarantee regardless of what the agents do, so each check states which faults are exempt.
  */
 final class BadDayInvariants {
 
     /** The maximum age of the health check on which an agent bases a stop. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
-    /** The time between the preflight and the start, in which no agent can notice a change. */
+    /** The window between the preflight and the start, during which an agent cannot detect a change. */
     private static final Duration PREFLIGHT_WINDOW = Duration.ofSeconds(1);
 
     /** The time that agents need to find another cluster. */
@@ -42,10 +42,10 @@ final class BadDayInvariants {
 
     /** The state that the invariants track for a host. */
     private static final class HostState {
-        /** The operation for which the agent has stopped a serving member that has not become ready since. */
+        /** The operation for which the agent stopped a serving member. Cleared when the member is ready again. */
         private Optional<OperationKind> plannedStop = Optional.empty();
 
-        /** Whether the host has since been changed externally in a way that can prevent the member from starting. */
+        /** Whether an external change since the planned stop can prevent the member from starting. */
         private boolean tampered;
 
         private long tamperedAtNanos = Long.MIN_VALUE / 2;
@@ -73,7 +73,7 @@ final class BadDayInvariants {
     private boolean dataDestroyed;
     private boolean networkFaulty;
 
-    /** Whether an operator has confirmed a command that announces a loss of writes. */
+    /** Whether an operator has confirmed a command that warns of data loss. */
     private boolean lossConfirmed;
 
     private int eventCount;
@@ -125,7 +125,7 @@ final class BadDayInvariants {
                 onTampering(host);
             }
             case DATA_DELETED, DATA_WIPED, DISK_WIPED -> {
-                // A process that has been started but has not read its data yet is a start without data.
+                // If etcd has been started but has not read its data yet, it effectively starts without data.
                 historyBroken |=
                         fault != Fault.DISK_WIPED && etcd.node(host.name()).phase() == EtcdNode.Phase.BOOTING;
                 dataDestroyed = true;
@@ -212,8 +212,8 @@ final class BadDayInvariants {
     }
 
     /**
-     * A serving cluster has every acknowledged write. After a confirmed rebuild, the only exceptions are the writes of
-     * other clusters, including the later ones of a cluster that was declared lost.
+     * Checks that a serving cluster has every acknowledged write. After a confirmed rebuild, writes acknowledged by
+     * other clusters are exempt, including later writes to a cluster that was declared lost.
      */
     private void checkWrites(ServingCluster cluster) {
         if (historyBroken) {
@@ -232,7 +232,8 @@ final class BadDayInvariants {
     // Stops and starts by an agent
 
     /**
-     * An agent stops a member only if no other is down for planned work, and after it has checked the other members.
+     * Checks that the agent has verified the peers of the member it is stopping, and that no peer is down for planned
+     * work.
      */
     private void checkStop(SimulatedHost host, HostState state) {
         OperationKind kind = host.checkpoints()
@@ -247,7 +248,7 @@ final class BadDayInvariants {
             return;
         }
         List<Member> voters = node.runningData().members().voters();
-        long earliestRead = Math.min(scheduler.nanos(), recentlyFrozen(state) ? state.frozenFromNanos : Long.MAX_VALUE)
+        long earliestRead = Math.min(scheduler.nanos(), wasJustFrozen(state) ? state.frozenFromNanos : Long.MAX_VALUE)
                 - MAX_CHECK_AGE.toNanos();
         for (Member voter : voters) {
             SimulatedHost peer =
@@ -267,16 +268,19 @@ final class BadDayInvariants {
         state.tampered = isStartHarmful(host) || !host.unit().settings().equals(node.settings());
     }
 
-    private boolean recentlyFrozen(HostState state) {
+    private boolean wasJustFrozen(HostState state) {
         return state.frozenUntilNanos > 0 && state.frozenUntilNanos + PREFLIGHT_WINDOW.toNanos() >= scheduler.nanos();
     }
 
-    /** No start by an agent forks a cluster, bootstraps an empty one, or runs an incompatible version. */
+    /**
+     * Checks that a start by an agent does not fork the cluster, bootstrap an empty one, or run an incompatible
+     * version.
+     */
     private void checkStart(SimulatedHost host, HostState state) {
         note("the agent on " + host.name() + " starts etcd");
         state.agentStartCount = etcd.node(host.name()).startCount() + 1;
         long preflightNanos =
-                (recentlyFrozen(state) ? state.frozenFromNanos : scheduler.nanos()) - PREFLIGHT_WINDOW.toNanos();
+                (wasJustFrozen(state) ? state.frozenFromNanos : scheduler.nanos()) - PREFLIGHT_WINDOW.toNanos();
         if (state.tamperedAtNanos >= preflightNanos) {
             historyBroken |= isStartHarmful(host);
             return;
@@ -308,12 +312,12 @@ final class BadDayInvariants {
 
     // Commands
 
-    /** Returns the checks to run once the outcome of a command is known. Call this before sending it. */
+    /** Returns the checks to run once the outcome of a command is known. Call this before sending the command. */
     Shell.OutcomeListener beforeCommand(SimulatedHost host, Command command) {
         if (command == Command.Systemctl.STOP_ETCD) {
             onTampering(host);
         }
-        if (command.isMutating() && announcesLoss(command)) {
+        if (command.isMutating() && warnsOfDataLoss(command)) {
             lossConfirmed = true;
         }
         boolean undisturbed = runningCommands++ == 0 && isQuiet();
@@ -334,7 +338,7 @@ final class BadDayInvariants {
         };
     }
 
-    private static boolean announcesLoss(Command command) {
+    private static boolean warnsOfDataLoss(Command command) {
         if (command instanceof Command.Operation operation) {
             OperationRequest request = operation.request();
             return request.backup() != null
@@ -368,7 +372,7 @@ final class BadDayInvariants {
                         : Optional.empty());
     }
 
-    /** A refusal changes nothing. etcd itself can still create data, or gain or lose its quorum. */
+    /** Checks that a refused command changed nothing. etcd itself may still create data, or gain or lose quorum. */
     private void checkUnchanged(Footprint before, Footprint after, Command command) {
         require(
                 before.stopped() == after.stopped()
@@ -380,7 +384,7 @@ final class BadDayInvariants {
                 "the refused " + command + " changed " + before + " to " + after);
     }
 
-    /** Even where etcd has lost writes, an agent moves their last copy aside only after a confirmation. */
+    /** Checks that an agent does not move the last copy of lost writes aside without the operator's confirmation. */
     private void checkDiscardedData(SimulatedHost host, EtcdData oldData, OperationRequest request) {
         EtcdData newData = host.data().orElse(null);
         if (newData != null && request.kind().createsNewMember() && !lossConfirmed) {
@@ -394,7 +398,7 @@ final class BadDayInvariants {
 
     // Reports
 
-    /** While two clusters serve, no host that knows the addresses of both reports healthy. */
+    /** Checks that during a split brain, no host that has the addresses of both clusters reports a healthy state. */
     void checkHeadlines(Shell shell) {
         if (servingLeaders.size() < 2 || networkFaulty) {
             return;
@@ -420,7 +424,7 @@ final class BadDayInvariants {
                 .count();
     }
 
-    /** Once the product reports a healthy cluster, there is one, and it has no unfinished work. */
+    /** Checks that the cluster reported as healthy really is healthy, with no split brain or unexplained data loss. */
     void checkRepaired(String transcript) {
         String suffix = "\nTranscript:\n" + transcript;
         List<ServingCluster> clusters = etcd.servingClusters();
@@ -443,7 +447,7 @@ final class BadDayInvariants {
             for (AcknowledgedWrite write : clients.acknowledged()) {
                 require(
                         historyBroken || copies.stream().anyMatch(data -> data.contains(write)),
-                        "no disk has " + write + " any more");
+                        "no disk has " + write + " anymore");
             }
         }
     }

@@ -23,7 +23,7 @@ import java.util.stream.Stream;
  */
 final class BadDayRunner {
 
-    /** The exit status that requests a new process, because a stuck thread has made this one unusable. */
+    /** The exit status that requests a new process after a stuck thread has made the current JVM unusable. */
     private static final int EXIT_STUCK = 75;
 
     private static final int MAX_REASON_LENGTH = 200;

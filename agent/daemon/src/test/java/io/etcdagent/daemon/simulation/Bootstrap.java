@@ -13,7 +13,7 @@ import java.util.Optional;
 /** Selects the data that etcd starts with, as {@code etcdserver.NewServer} does. */
 final class Bootstrap {
 
-    /** Thrown when etcd exits during its start. */
+    /** Thrown when etcd exits during startup. */
     static final class StartFailedException extends Exception {
         private static final long serialVersionUID = 1;
 
@@ -46,7 +46,7 @@ final class Bootstrap {
         this.network = network;
     }
 
-    /** Returns the major and minor version, which is all that a cluster version consists of. */
+    /** Returns the cluster version, which consists of only the major and minor version. */
     static EtcdVersion clusterVersionOf(EtcdVersion version) {
         return new EtcdVersion(version.major(), version.minor(), 0);
     }
@@ -102,7 +102,7 @@ final class Bootstrap {
                             + " but missing from --initial-advertise-peer-urls=" + settings.peerUrl());
         }
         MemberId id = Membership.memberId(settings.peerUrl(), settings.token());
-        // A member that was added later has another ID, so this check does not protect it.
+        // A member that was added later has a different ID, so this check does not detect it.
         boolean bootstrapped = fetchRemoteData(peers)
                 .flatMap(remote -> remote.membership().find(id))
                 .filter(member -> !member.clientUrls().isEmpty())
@@ -155,7 +155,9 @@ final class Bootstrap {
         return peers;
     }
 
-    /** Returns the data of the first peer that responds, in the order of their URLs. It may be of any cluster. */
+    /**
+     * Returns the data of the first peer that responds, in the order of their URLs. The peer may belong to any cluster.
+     */
     private Optional<EtcdData> fetchRemoteData(Map<String, URI> peers) {
         return peers.entrySet().stream()
                 .filter(peer -> !peer.getKey().equals(settings.name()))

@@ -5,6 +5,6 @@ enum ClientAccess {
     GRANTED,
     /** The members reject the client certificate with a TLS alert. */
     TLS_REJECTED,
-    /** Authentication is enabled, and logins fail. Calls that need no user still succeed. */
+    /** Authentication is enabled, and logins fail. Calls that do not require a login still succeed. */
     WRONG_PASSWORD
 }

@@ -22,7 +22,7 @@ public sealed interface Command {
         LOCK,
         /** The command {@code unlock} without an operation ID. */
         UNLOCK_OPTIONS,
-        /** A command that only informs a human reader, such as {@code journalctl}. */
+        /** A purely informational command, such as {@code journalctl}. */
         OTHER;
 
         @Override
@@ -51,7 +51,7 @@ public sealed interface Command {
 
     record Backup() implements Command {}
 
-    /** The commands of systemctl that change a unit. */
+    /** The systemctl commands that change a unit. */
     enum Systemctl implements Command {
         START_ETCD,
         STOP_ETCD,

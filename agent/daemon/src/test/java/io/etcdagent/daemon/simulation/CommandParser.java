@@ -15,8 +15,8 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Parses the command lines that the product prints. A test of etcd-agentctl verifies that the resulting requests are the
- * ones that the real client sends.
+ * Parses the command lines that the product prints. An etcd-agentctl test verifies that the resulting requests match
+ * those that the real client sends.
  */
 public final class CommandParser {
 

@@ -22,7 +22,7 @@ class DefragmentWindowSimulationTest {
     private static final long MIB = 1 << 20;
     private static final String WINDOW = "00:03-00:15 UTC";
 
-    /** Returns a cluster whose agents all have the window, after a compaction has freed the given history. */
+    /** Returns a cluster with the window configured on every agent and the given amount of history compacted. */
     private static RepairFixture cluster(Scheduler scheduler, long liveBytes, long historyBytes) throws Exception {
         RepairFixture fixture = new RepairFixture(scheduler, 3);
         assertTrue(fixture.clients.writeLiveData(liveBytes).isPresent());

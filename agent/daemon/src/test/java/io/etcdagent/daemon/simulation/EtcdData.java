@@ -12,8 +12,8 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The contents of a member's data directory. Immutable, so keeping a reference is a copy of the disk. Unless stated
- * otherwise, the methods describe the data after etcd has replayed its WAL.
+ * The contents of a member's data directory. Instances are immutable, so a reference serves as a disk snapshot. Unless
+ * stated otherwise, the methods describe the data after etcd has replayed its WAL.
  *
  * @param term the current term in Raft's hard state
  * @param log the last entry in the WAL
@@ -90,7 +90,7 @@ record EtcdData(ClusterId clusterId, MemberId memberId, long term, LogEntry log,
         return state().keys().containsClientWrite(write.id());
     }
 
-    /** Returns what the database file holds without the WAL. */
+    /** Returns the data in the database file, ignoring the WAL. */
     EtcdData database() {
         return new EtcdData(clusterId, memberId, term, applied, applied, dbSize);
     }

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
 /**
- * Why etcd exited by itself.
+ * The reason that etcd exited on its own.
  *
  * @param message etcd's error message
  */

@@ -29,7 +29,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class EtcdFiles {
 
-    /** Holds only the IDs. The preflight reads them often, and then does not have to render the entries. */
+    /** Holds only the member and cluster IDs, so that frequent preflight reads do not have to render the entries. */
     static final String FIRST_SEGMENT = "0000000000000000-0000000000000000.wal";
 
     static final String LAST_SEGMENT = "0000000000000001-0000000000000001.wal";
@@ -118,7 +118,7 @@ final class EtcdFiles {
     /**
      * Returns a database file.
      *
-     * @param serialNumber is stored in the file, to distinguish files whose data differs only in what is left out
+     * @param serialNumber stored in the file to distinguish files that differ only in the omitted data
      */
     static byte[] renderDatabase(EtcdData data, long serialNumber) {
         List<Entry> meta = new ArrayList<>();

@@ -61,7 +61,7 @@ final class EtcdNode {
     /** Null unless the process is listening. */
     private @Nullable EtcdData data;
 
-    /** The leader that this process follows or is. */
+    /** The current leader, which may be this process. */
     private @Nullable Leader leader;
 
     /** The last entry that was in the database file when the current batch began. */
@@ -169,7 +169,7 @@ final class EtcdNode {
         return exitStatus;
     }
 
-    /** Returns why the latest invocation exited by itself, if it did. */
+    /** Returns the exit reason of the latest invocation, or empty if it did not exit on its own. */
     Optional<EtcdExit> exit() {
         return exit;
     }
@@ -219,7 +219,7 @@ final class EtcdNode {
         return isReady() && leader != null && leader.replicatesTo(this) && leader.canCommit();
     }
 
-    // Life cycle
+    // Lifecycle
 
     private void beginInvocation() {
         current = next;
@@ -294,7 +294,7 @@ final class EtcdNode {
         return listeningSinceNanos;
     }
 
-    /** Returns the leader as this member knows it. That leader may have failed since. */
+    /** Returns the last leader known to this member. That leader may have failed since. */
     Optional<Leader> leader() {
         return Optional.ofNullable(leader);
     }

@@ -45,7 +45,7 @@ enum EtcdScript {
             startEmpty(wiped.with(settings -> settings.withName("stranger"))).awaitExit(1, "couldn't find local name");
             startEmpty(existing(runner.server(3, 4))).awaitExit(1, "member count is unequal");
 
-            // With another token, the member is not recognized and creates a cluster that never has a quorum.
+            // With a different token, the member is not recognized and creates a cluster that never has a quorum.
             startEmpty(wiped.with(settings -> settings.withToken("other"))).awaitLog("cluster ID mismatch");
             leader.awaitLog("cluster ID mismatch");
             assertEquals(3, leader.members().members().size());
@@ -53,7 +53,7 @@ enum EtcdScript {
 
             startEmpty(existing(wiped)).awaitExit(2, "is out of range [lastIndex(0)]");
 
-            // A new leader does not know what the member had acknowledged.
+            // A new leader has no match index for the member.
             runner.makeLeader(servers.get(1), servers.subList(0, 2));
             assertTrue(existing(wiped).start().has("/a"));
             assertEquals(id, wiped.id());
@@ -85,7 +85,7 @@ enum EtcdScript {
         }
     },
 
-    /** The check for a previous bootstrap knows only the IDs of the initial members. */
+    /** etcd's check for a previous bootstrap covers only the IDs of the initial members. */
     WIPED_ADDED_MEMBER {
         @Override
         void run(ScriptRunner runner) throws Exception {

@@ -15,7 +15,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** The key-value, lease and maintenance requests of a member that is ready. Each request executes atomically. */
+/** Handles key-value, lease and maintenance requests on a ready member. Each request executes atomically. */
 record EtcdServer(EtcdNode node, Scheduler scheduler, Raft raft) {
 
     EtcdData data() {
@@ -198,7 +198,7 @@ record EtcdServer(EtcdNode node, Scheduler scheduler, Raft raft) {
 
     // Maintenance
 
-    /** Listing the alarms goes through the log. */
+    /** Returns the active alarms. As in etcd, this request goes through the Raft log. */
     List<Alarm> alarms() throws StalledException {
         Leader leader = awaitQuorum();
         return leader.commit(leader.state(), false).state().alarms();

@@ -5,7 +5,7 @@ enum Fault {
     AGENT_CRASH(4),
     AGENT_RESTART(1),
     AGENT_FREEZE(2),
-    /** The agent dies just before one of its next changes to a file. */
+    /** The agent crashes just before a randomly chosen file change. */
     CRASH_AT_FILE_CHANGE(3),
     POWER_CUT_AT_FILE_CHANGE(3),
     POWER_CUT(3),
@@ -16,7 +16,7 @@ enum Fault {
     ELECTION(1),
     LEASE_EXPIRY(1),
     SYSTEMCTL_FAILURE(1),
-    /** The data directory is deleted under the running etcd. */
+    /** The data directory is deleted while etcd is running. */
     DATA_DELETED(1),
     /** etcd is stopped, and its data directory is deleted. */
     DATA_WIPED(4),

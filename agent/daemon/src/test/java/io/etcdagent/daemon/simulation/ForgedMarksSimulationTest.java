@@ -27,7 +27,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Simulates a client of etcd that writes high-water records and acceptances. */
+/** Simulates an etcd client that forges high-water records and rollback acceptances. */
 class ForgedMarksSimulationTest {
 
     private static final Duration SETTLE_TIME = Duration.ofSeconds(30);

@@ -321,7 +321,7 @@ class GuardSimulationTest {
         });
     }
 
-    /** The job waits for the reboot lock of another member while its own member loses contact. */
+    /** The local member is partitioned while its job waits for another member to release the reboot lock. */
     @Test
     void restart_memberStopsServingWhileJobWaits_isExemptOnlyIfOutagePersists() {
         Scheduler.runMany(2, scheduler -> {
@@ -364,9 +364,9 @@ class GuardSimulationTest {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
             List<Decision> decisions = new ArrayList<>();
-            Runnable ask = () -> decisions.add(SimulatedGuard.ask(cluster.host, new GuardRequest(Job.STOP, false)));
-            cluster.host.unit().beforeTimerCheck(ask);
-            cluster.host.unit().beforeStop(ask);
+            Runnable query = () -> decisions.add(SimulatedGuard.ask(cluster.host, new GuardRequest(Job.STOP, false)));
+            cluster.host.unit().beforeTimerCheck(query);
+            cluster.host.unit().beforeStop(query);
 
             cluster.host.submit(OperationKind.RESTART);
             cluster.settle();

@@ -17,7 +17,7 @@ class HighWaterSimulationTest {
 
     private static final Duration INTERVAL = SimulatedPlatform.HEALTH_INTERVAL;
 
-    /** Returns a cluster without client writes whose agents may publish a mark again. */
+    /** Returns a cluster that has been idle long enough for its agents to publish another mark. */
     private static RepairFixture newIdleCluster(Scheduler scheduler) {
         RepairFixture fixture = new RepairFixture(scheduler, 3);
         fixture.clients.stop();

@@ -11,7 +11,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
 
-/** What an operator knows without the product: which hosts exist, which are lost, and how to get a new one. */
+/** The operator's host inventory. It tracks existing and lost hosts, and provisions new ones. */
 final class Inventory {
 
     private static final int MAX_HOSTS = 7;

@@ -12,7 +12,7 @@ import java.util.stream.Collectors;
 
 /**
  * The ordering rules of {@code MemberReplacement}, checked against the members and the disk of the host that joins.
- * Some of them compare the current state with an earlier one, which the checks therefore remember.
+ * Some checks retain state so that they can compare it between steps.
  */
 final class JoinPathInvariants {
 
@@ -41,7 +41,7 @@ final class JoinPathInvariants {
     void register() {
         addInvariant("the unit never bootstraps", this::hasClusterData);
         addInvariant(
-                "the unit never runs beside the staging etcd",
+                "the unit and the staging etcd never run concurrently",
                 () -> !unitProcess.isListening() || !host.programs().isStagingEtcdRunning());
         addInvariant("the old data stays in place until the new data is complete", this::isDataReplacedInOrder);
         addInvariant("a member never loses its log", this::isEveryLogKept);
@@ -49,7 +49,9 @@ final class JoinPathInvariants {
         addInvariant("the members change only under a disruption record", this::isEveryChangeRecorded);
     }
 
-    /** All of the invariants can be broken only by a change to a process or its data. */
+    /**
+     * Adds an invariant that is evaluated only after a process or its data changes, since nothing else can break it.
+     */
     private void addInvariant(String name, BooleanSupplier condition) {
         long[] checkedChange = {-1};
         fixture.scheduler.addInvariant(name, () -> {
@@ -122,7 +124,7 @@ final class JoinPathInvariants {
         return true;
     }
 
-    /** Returns whether the data that the host had at first is still somewhere on its disk. */
+    /** Returns whether the host's original data is still somewhere on its disk. */
     boolean isOldDataPreserved() {
         return oldDataOwner.isEmpty()
                 || host.allCopies().stream()

@@ -35,7 +35,7 @@ class JoinPathSimulationTest {
 
     private static final int MAX_ATTEMPTS = 10;
 
-    private enum Situation {
+    private enum Setup {
         WIPED(3, 3, 5),
         /** The member is stopped, and its data is intact. */
         STOPPED(3, 3, 5),
@@ -47,7 +47,7 @@ class JoinPathSimulationTest {
         @SuppressWarnings("ImmutableEnumChecker") // never modified
         private final int[] sizes;
 
-        Situation(int... sizes) {
+        Setup(int... sizes) {
             this.sizes = sizes;
         }
     }
@@ -64,18 +64,18 @@ class JoinPathSimulationTest {
         private final SimulatedHost host;
         private final SimulatedHost last;
         private final MemberId lastId;
-        private final Situation situation;
+        private final Setup setup;
 
-        private Repair(Scheduler scheduler, Situation situation) {
+        private Repair(Scheduler scheduler, Setup setup) {
             this.scheduler = scheduler;
-            this.situation = situation;
-            scheduler.record("situation", situation);
-            fixture = new RepairFixture(scheduler, situation.sizes);
+            this.setup = setup;
+            scheduler.record("setup", setup);
+            fixture = new RepairFixture(scheduler, setup.sizes);
             random = fixture.random;
             peer = fixture.hosts.get(0);
             last = fixture.hosts.get(fixture.hosts.size() - 1);
             lastId = last.data().orElseThrow().memberId();
-            switch (situation) {
+            switch (setup) {
                 case WIPED, STOPPED -> targets.add(last);
                 case TWO_WIPED -> targets.addAll(List.of(last, fixture.hosts.get(3)));
                 default ->
@@ -87,11 +87,11 @@ class JoinPathSimulationTest {
                 // Before the operation starts, nothing prevents etcd from bootstrapping a cluster.
                 target.unit().setEnabled(false);
                 target.unit().stopByHand();
-                if (situation != Situation.STOPPED) {
+                if (setup != Setup.STOPPED) {
                     target.wipeData();
                 }
             }
-            if (situation == Situation.REPLACE_DEAD) {
+            if (setup == Setup.REPLACE_DEAD) {
                 last.powerOff();
             }
             fixture.settle();
@@ -102,7 +102,7 @@ class JoinPathSimulationTest {
             OperationRequest join = OperationRequest.of(OperationKind.JOIN)
                     .withEndpoint(peer.agentEndpoint().toString());
             OperationRequest replace = isMember(lastId) ? join.withMember(last.name()) : join;
-            return switch (situation) {
+            return switch (setup) {
                 case WIPED, TWO_WIPED -> recover;
                 case STOPPED -> RepairFixture.overriding(GateId.DATA_UNUSABLE, recover);
                 case NEW_HOST -> join;
@@ -127,7 +127,7 @@ class JoinPathSimulationTest {
         private void run(Consumer<Repair> faults) {
             JoinPathInvariants invariants = new JoinPathInvariants(fixture, host);
             invariants.register();
-            addSituationInvariant();
+            addSetupInvariant();
             fixture.submit(host, request());
             faults.accept(this);
             fixture.etcd.setLossRate(0);
@@ -149,14 +149,14 @@ class JoinPathSimulationTest {
 
         private void injectRandomFaults() {
             for (Phase phase : PHASES) {
-                if (random.nextInt(4) == 0 && awaitMomentIn(phase)) {
+                if (random.nextInt(4) == 0 && awaitRandomPointIn(phase)) {
                     injectFaults(phase);
                 }
             }
         }
 
         private void crashDuringBootstrap() {
-            if (awaitMomentIn(Phase.BOOTSTRAP)) {
+            if (awaitRandomPointIn(Phase.BOOTSTRAP)) {
                 host.crash(Duration.ofSeconds(1));
             }
         }
@@ -176,8 +176,11 @@ class JoinPathSimulationTest {
             return host.data().filter(data -> !data.memberId().equals(lastId)).isPresent();
         }
 
-        /** Returns false if the operation ends first. A random delay would miss the short-lived staging etcd. */
-        private boolean awaitMomentIn(Phase phase) {
+        /**
+         * Waits for a random point in a phase, and returns false if the operation ends first. The bootstrap phase is
+         * handled separately, because a random delay would miss the short-lived staging etcd.
+         */
+        private boolean awaitRandomPointIn(Phase phase) {
             if (phase == Phase.BOOTSTRAP) {
                 EtcdNode.Phase target =
                         fixture.pick(List.of(EtcdNode.Phase.BOOTING, EtcdNode.Phase.JOINING, EtcdNode.Phase.READY));
@@ -195,8 +198,8 @@ class JoinPathSimulationTest {
                     .anyMatch(node -> node.phase() == phase && !node.settings().servesClients());
         }
 
-        private void addSituationInvariant() {
-            if (situation == Situation.REPLACE_LIVE) {
+        private void addSetupInvariant() {
+            if (setup == Setup.REPLACE_LIVE) {
                 int size = fixture.hosts.size();
                 scheduler.addInvariant(
                         "a live member is removed only after its replacement has become a voter",
@@ -233,7 +236,7 @@ class JoinPathSimulationTest {
         }
 
         private void injectFaults(Phase phase) {
-            // After the first phase, the agent must block an unsafe start of the unit, whoever requests it.
+            // After the first phase, the agent must block an unsafe start of the unit from any source.
             boolean guarded = phase != Phase.REMOVE;
             host.unit().setEnabled(guarded);
             Runnable start = guarded ? host.unit()::startByHand : () -> {};
@@ -259,12 +262,12 @@ class JoinPathSimulationTest {
             scheduler.schedule(scheduler.randomLogDuration(Duration.ofMinutes(7)), fixture.etcd::healPartitions);
         }
 
-        /** The agent dies at the point of no return, and the member is repaired before the agent is back. */
+        /** Crashes the agent at the start of the removal phase, and repairs the member before the agent restarts. */
         private void reviveBeforeRemoval() {
             fixture.submit(host, request());
             assertTrue(fixture.awaitPhase(host, Phase.REMOVE));
             host.crash(Duration.ofMinutes(1));
-            if (situation == Situation.STOPPED) {
+            if (setup == Setup.STOPPED) {
                 host.unit().startByHand();
             } else {
                 last.powerOn();
@@ -277,29 +280,29 @@ class JoinPathSimulationTest {
     }
 
     static void scenario(Scheduler scheduler) {
-        new Repair(scheduler, Situation.values()[scheduler.random().nextInt(Situation.values().length)])
+        new Repair(scheduler, Setup.values()[scheduler.random().nextInt(Setup.values().length)])
                 .run(Repair::injectRandomFaults);
     }
 
     static void interruptedBootstrapScenario(Scheduler scheduler) {
-        new Repair(scheduler, Situation.STOPPED).run(Repair::crashDuringBootstrap);
+        new Repair(scheduler, Setup.STOPPED).run(Repair::crashDuringBootstrap);
     }
 
     static void installationScenario(Scheduler scheduler) {
-        new Repair(scheduler, Situation.STOPPED).run(Repair::cutPowerAfterInstallation);
+        new Repair(scheduler, Setup.STOPPED).run(Repair::cutPowerAfterInstallation);
     }
 
     static void twoWipedScenario(Scheduler scheduler) {
-        new Repair(scheduler, Situation.TWO_WIPED).run(repair -> {});
+        new Repair(scheduler, Setup.TWO_WIPED).run(repair -> {});
     }
 
     static void liveReplacementScenario(Scheduler scheduler) {
-        new Repair(scheduler, Situation.REPLACE_LIVE).run(repair -> {});
+        new Repair(scheduler, Setup.REPLACE_LIVE).run(repair -> {});
     }
 
     static void revivedMemberScenario(Scheduler scheduler) {
         // The first nextBoolean() is the same for all small seeds.
-        new Repair(scheduler, scheduler.random().nextInt(3) == 0 ? Situation.STOPPED : Situation.REPLACE_DEAD)
+        new Repair(scheduler, scheduler.random().nextInt(3) == 0 ? Setup.STOPPED : Setup.REPLACE_DEAD)
                 .reviveBeforeRemoval();
     }
 

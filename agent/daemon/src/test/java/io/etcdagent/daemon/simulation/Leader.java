@@ -13,7 +13,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 
-/** The leader of one term, with the state that it keeps only in memory: its followers' progress and lease deadlines. */
+/** The leader of one term and its in-memory state, namely follower progress and lease deadlines. */
 final class Leader {
 
     private static final Duration LEASE_EXPIRY_INTERVAL = Duration.ofMillis(500);
@@ -29,7 +29,7 @@ final class Leader {
     private final Map<MemberId, EtcdNode> followers = new LinkedHashMap<>();
 
     /**
-     * The followers that have committed entries that the leader lacks, which requires rolled-back disks. They
+     * The followers with committed entries that the leader lacks. This is possible only after a disk rollback. They
      * acknowledge heartbeats, but accept no entries.
      */
     private final Set<MemberId> diverged = new HashSet<>();
@@ -170,7 +170,7 @@ final class Leader {
     }
 
     private void replicate(LogEntry entry) {
-        // The list is taken first, because a member still receives the entry that removes it.
+        // The replicas are listed first, because a member still receives the entry that removes it.
         for (EtcdNode replica : replicas()) {
             replica.append(entry);
             matchIndexes.put(replica.runningData().memberId(), entry.index());

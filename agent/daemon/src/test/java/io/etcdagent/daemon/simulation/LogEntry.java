@@ -22,7 +22,7 @@ final class LogEntry {
         this.write = write;
     }
 
-    /** Returns the log of a member that has received nothing yet, and knows only the member list. */
+    /** Returns the log of a member that has the member list but has not received any entries. */
     static LogEntry empty(Membership membership) {
         return new LogEntry(null, 0, 0, ClusterState.initial(membership), false);
     }

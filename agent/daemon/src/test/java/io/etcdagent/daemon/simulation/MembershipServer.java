@@ -9,12 +9,12 @@ import java.time.Duration;
 import java.util.List;
 
 /**
- * The membership requests of a member, with etcd's {@code --strict-reconfig-check} (mayAddMember, mayRemoveMember and
+ * Handles membership requests, including etcd's {@code --strict-reconfig-check} (mayAddMember, mayRemoveMember and
  * mayPromoteMember in etcdserver/server.go). The member runs those checks on its own view, before it needs a quorum.
  */
 record MembershipServer(EtcdServer server, SimulatedNetwork network) {
 
-    /** How long a peer must have been connected to count as healthy. */
+    /** How long a peer must have been connected to be considered healthy. */
     private static final Duration HEALTH_INTERVAL = Duration.ofSeconds(5);
 
     /** The fraction of the leader's log that a learner needs to be promoted. */
@@ -68,7 +68,7 @@ record MembershipServer(EtcdServer server, SimulatedNetwork network) {
                 leader, membership.with(new Member(id, member.name(), List.of(peerUrl), member.clientUrls(), false)));
     }
 
-    /** The learner need not be running. It is enough that the leader remembers its progress. */
+    /** Promotes a learner. The learner need not be running, as long as the leader still has its match index. */
     MemberList promote(MemberId id) throws RejectedException, StalledException {
         Leader leader = server.awaitLeader();
         Membership membership = leader.state().membership();
@@ -103,7 +103,7 @@ record MembershipServer(EtcdServer server, SimulatedNetwork network) {
         return membership.find(id).orElseThrow(() -> new RejectedException(Kind.NOT_FOUND, "member not found"));
     }
 
-    /** The URL must not be in use even by the member that is being updated. */
+    /** Rejects a URL that any member uses, including the member that is being updated. */
     private static void requireUnused(URI peerUrl, Membership membership) throws RejectedException {
         if (membership.findByPeerUrl(peerUrl).isPresent()) {
             throw RejectedException.refused("Peer URLs already exists");

@@ -151,7 +151,8 @@ class MixedVersionsSimulationTest {
             }
             cluster.fixture.settle();
             if (cluster.awaitIdleRollout().state() == RolloutState.PAUSED) {
-                // Only the gate that reads the high-water records can fail a step. The other keys make it wait.
+                // Only the gate that reads the high-water records can fail a step. Newer values under other keys only
+                // delay it.
                 assertTrue(newer.prefixes().contains(KEYS.highWaterMarks()), cluster.awaitIdleRollout()::toString);
                 cluster.changeRollout(cluster.hosts.get(0), RolloutState.RUNNING);
             }

@@ -39,9 +39,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Runs each operation that changes data or membership in the situation that it is meant for. Just before a random
- * change to a file, the agent crashes, or its host loses power, disk space or the network, and the operation is
- * repeated if it was undone. It must reach its goal without losing an acknowledged write or creating a second cluster.
+ * Runs each operation that changes data or membership in its intended scenario. Just before a random
+ * change to a file, the agent crashes, or its host loses power, disk space or connectivity. The operation is repeated
+ * if it was undone, and must reach its goal without losing an acknowledged write or creating a second cluster.
  */
 class OperationSimulationTest {
 

@@ -95,7 +95,7 @@ final class ProcessLog {
                 remote.clusterId().hex());
     }
 
-    /** Formats a line. The fields are names and values in turn. */
+    /** Formats a line. The fields are alternating names and values. */
     private String format(String level, String message, String... fields) {
         StringBuilder line = new StringBuilder("{\"level\":\"" + level + "\",\"ts\":\"" + TIMESTAMP.format(clock.get())
                 + "\",\"msg\":\"" + message + '"');

@@ -11,8 +11,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Elects the leaders of all clusters. No messages are simulated: {@link #converge} computes the outcome from each
- * member's own log and member list, so it also shows what Raft does when a disk has lost entries.
+ * Elects the leaders of all clusters. Messages are not simulated. Instead, {@link #converge} computes the outcome from
+ * each member's own log and member list, so it also models Raft's behavior when a disk has lost entries.
  */
 final class Raft {
 
@@ -80,7 +80,7 @@ final class Raft {
     void converge() {
         onChange();
         listeningNodes().stream()
-                .filter(this::knowsOfRemoval)
+                .filter(this::hasDetectedRemoval)
                 .toList()
                 .forEach(node -> node.exitWith(
                         new EtcdExit(Cause.REMOVED, "the member has been permanently removed from the cluster")));
@@ -93,7 +93,7 @@ final class Raft {
             }
         }
         forgetUnreachableLeaders();
-        // Every election gives at least one member a leader, which limits their number.
+        // Every election gives at least one member a leader, which bounds the number of elections.
         for (int round = 0; round < network.nodes().size(); round++) {
             List<EtcdNode> candidates =
                     listeningNodes().stream().filter(this::canWinElection).toList();
@@ -115,7 +115,7 @@ final class Raft {
     }
 
     /** A member learns of its removal from its own log, or from a peer that rejects its connection. */
-    private boolean knowsOfRemoval(EtcdNode node) {
+    private boolean hasDetectedRemoval(EtcdNode node) {
         EtcdData local = node.runningData();
         return local.removedMembers().contains(local.memberId())
                 || network.dialPeers(node).stream()

@@ -22,13 +22,13 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
- * Requests a rebuild on a random survivor of a random outage, which may be the wrong thing to do. The operator confirms
- * only that the lost hosts are gone. The rebuild must either keep every write that can still be found, or change
- * nothing.
+ * Requests a rebuild on a random survivor of a random outage, even when a rebuild is inappropriate. The operator
+ * confirms only that the lost hosts are gone. The rebuild must either keep every recoverable write, or
+ * change nothing.
  */
 class RebuildSimulationTest {
 
-    /** {@code RollbackDetector} records the cluster's position at the latest after this many entries. */
+    /** {@code RollbackDetector} records the cluster's position after at most this many entries. */
     private static final int HIGH_WATER_ENTRIES = 64;
 
     /** Exceeds the time that an agent needs to record the position after those entries. */
@@ -204,7 +204,9 @@ class RebuildSimulationTest {
             }
         }
 
-        /** The lost hosts return while the agent is dead, with or without the local member, and may be lost again. */
+        /**
+         * Powers on the lost hosts while the agent is down. May also start the local member, and then fail them again.
+         */
         private void restoreOldQuorum() {
             lostHosts.forEach(SimulatedHost::powerOn);
             boolean withLocalMember = random.nextBoolean();
@@ -268,7 +270,7 @@ class RebuildSimulationTest {
         new Outage(scheduler, 2, 3, 3, 5, 5).run();
     }
 
-    // The following scenarios select outages that are rare among the random ones.
+    // The following scenarios select outages that the random scenario rarely produces.
 
     static void rejectedAgentScenario(Scheduler scheduler) {
         new Outage(scheduler, 3).rebuildDespiteQuorum();

@@ -110,7 +110,7 @@ final class RepairFixture {
         return condition.getAsBoolean();
     }
 
-    /** Lets an operation run for a random time, or until one of the next changes to a process or its data. */
+    /** Lets an operation run for a random time, or until a process or its data has changed a few times. */
     void runBriefly() {
         Duration duration = scheduler.randomLogDuration(Duration.ofSeconds(5));
         if (random.nextBoolean()) {

@@ -173,7 +173,7 @@ class RestartLockSimulationTest {
         return hosts;
     }
 
-    /** Freezes the holder for longer than its lease is valid, sometimes while a response is on its way. */
+    /** Freezes the holder for longer than its lease is valid, sometimes while a response is in flight. */
     static void frozenHolderScenario(Scheduler scheduler) {
         List<Host> hosts = startHosts(scheduler, new SimulatedEtcd(scheduler, HOSTS));
         Duration freezeTime = RestartLock.LEASE_TTL.multipliedBy(2);

@@ -9,7 +9,7 @@ import io.etcdagent.protocol.ShellWords;
 import java.util.List;
 import java.util.Optional;
 
-/** Composes the retry that etcd-agentctl prints after a refusal: the same command with the options of the gates. */
+/** Builds the retry command that etcd-agentctl prints after a refusal, by appending the gates' retry options. */
 public final class RetrySteps {
 
     private RetrySteps() {}

@@ -16,7 +16,7 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Tests the requests for a rollout by its ID. */
+/** Tests looking up a rollout by ID. */
 class RolloutApiSimulationTest {
 
     private static final Caller OPERATOR = new Caller("op", Role.OPERATE);

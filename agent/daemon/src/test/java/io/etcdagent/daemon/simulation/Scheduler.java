@@ -61,7 +61,7 @@ final class Scheduler {
     }
 
     /**
-     * A condition that the scheduler reads without a virtual call. Most threads wait for one, and all conditions are
+     * A condition that the scheduler reads without a virtual call. Most threads wait on a flag, and all conditions are
      * evaluated at every step.
      */
     static final class Flag implements BooleanSupplier {
@@ -107,7 +107,7 @@ final class Scheduler {
      */
     private static final int CALLS_PER_YIELD = 32;
 
-    /** Ends a wait for steps when no other thread is left to take them. */
+    /** The timeout for {@link #sleepSteps}, in case no other thread is runnable. */
     private static final Duration MAX_IDLE_TIME = Duration.ofHours(1);
 
     private static final int MAX_LINE_LENGTH = 240;
@@ -130,8 +130,8 @@ final class Scheduler {
     private static final Logger AGENT_LOGGER = Logger.getLogger("io.etcdagent");
 
     static {
-        // Redirects the log of simulated agents to the trace. The agents' loops survive an unexpected exception, but it
-        // must fail the run.
+        // Redirects the log of simulated agents to the trace. The agents' loops only log unexpected exceptions, so a
+        // logged exception must fail the run.
         for (Handler handler : Logger.getLogger("").getHandlers()) {
             handler.setFilter(line -> {
                 Scheduler simulation = CURRENT.get();

@@ -29,7 +29,7 @@ record ScriptRunner(Testbed testbed) {
     private static final Duration STEP_TIMEOUT = Duration.ofSeconds(90);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
 
-    /** The settings of one member, and the steps that concern it. */
+    /** The settings of one member, and the script steps that act on it. */
     record Server(ScriptRunner runner, NodeSettings settings) {
 
         String host() {

@@ -3,7 +3,8 @@ package io.etcdagent.daemon.simulation;
 import java.util.List;
 
 /**
- * A leader that can commit entries. Two of them are a split brain, even if their cluster IDs are equal.
+ * A cluster whose leader can commit entries. Two serving clusters indicate a split brain, even if their cluster IDs are
+ * equal.
  *
  * @param data the leader's data
  * @param leader the leader's host

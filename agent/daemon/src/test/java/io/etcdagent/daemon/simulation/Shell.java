@@ -46,9 +46,9 @@ final class Shell {
     private static final Duration FOLLOW_TIMEOUT = Duration.ofSeconds(90);
 
     /**
-     * What a command prints.
+     * The output of a command.
      *
-     * @param summary the text for the transcript, which no decision depends on
+     * @param summary the text for the transcript; not used for decisions
      */
     record Output(Outcome outcome, String summary, List<NextStep> steps) {
 
@@ -281,7 +281,7 @@ final class Shell {
             try {
                 operation = call(host, api -> api.operations().operation(id));
             } catch (ApiException e) {
-                // The agent has restarted and forgotten the operation, which is not a refusal.
+                // The agent has restarted and has no record of the operation. This is not a refusal.
                 throw new AgentUnreachableException();
             }
         }

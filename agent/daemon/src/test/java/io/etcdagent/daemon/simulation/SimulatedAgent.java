@@ -19,7 +19,7 @@ import io.etcdagent.daemon.rollout.Rollouts;
 import java.time.Duration;
 import java.util.Optional;
 
-/** One agent process: the shipped {@link AgentServices} on a simulated host. Only the listeners are left out. */
+/** An agent process that runs the production {@link AgentServices} on a simulated host, without the listeners. */
 final class SimulatedAgent {
 
     static final Keys KEYS = new Keys("/etcd-agent");
@@ -74,7 +74,7 @@ final class SimulatedAgent {
         services.core().close();
     }
 
-    /** Creates a second backup service for this agent, which takes scheduled backups, without starting it. */
+    /** Creates a second backup service for this agent that takes scheduled backups. The caller must start it. */
     Backups backups(Duration interval, BackupFiles files) {
         ClusterServices cluster = services.cluster();
         return new Backups(

@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The applications that use etcd. They write through any member that accepts the write, whichever cluster it belongs
- * to, and remember what was acknowledged. They need no threads, and are not affected by partitions.
+ * The applications that use etcd. They write through any member that accepts the write, regardless of its cluster, and
+ * record the acknowledged writes. They need no threads, and are not affected by partitions.
  */
 final class SimulatedClients {
 
@@ -54,12 +54,12 @@ final class SimulatedClients {
         return write(etcd.node(host), NO_PADDING);
     }
 
-    /** Overwrites keys with this much data in total, which a compaction can free. */
+    /** Writes the given number of bytes as obsolete revisions, which a compaction can free. */
     Optional<AcknowledgedWrite> writeHistory(long bytes) {
         return randomMember().flatMap(node -> write(node, new Usage(bytes, bytes)));
     }
 
-    /** Writes this much data that no compaction frees. */
+    /** Writes the given number of bytes as live data, which a compaction cannot free. */
     Optional<AcknowledgedWrite> writeLiveData(long bytes) {
         return randomMember().flatMap(node -> write(node, new Usage(bytes, 0)));
     }

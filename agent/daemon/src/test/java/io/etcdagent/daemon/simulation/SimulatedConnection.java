@@ -70,7 +70,7 @@ final class SimulatedConnection implements EtcdConnection {
         void run(EtcdServer server) throws RejectedException, StalledException;
     }
 
-    /** An established connection, which ends when the process does. */
+    /** An established connection, which closes when the etcd process exits. */
     private record Channel(EtcdNode node, int epoch) {
         boolean isOpen() {
             return node.epoch() == epoch;

@@ -87,14 +87,14 @@ final class SimulatedDisk implements MemoryFileSystem.Listener {
         });
     }
 
-    /** Loses a random part of what was not synced. All processes of the host must be dead. */
+    /** Discards a random subset of the unsynced changes. All processes of the host must be dead. */
     void cutPower() {
         rootVolume.cutPower(scheduler.random());
         dataVolume.cutPower(scheduler.random());
     }
 
     /**
-     * Runs an action on the agent's thread, just before one of its next changes to a file. Replaces a pending action.
+     * Runs an action on the agent's thread, just before a later file change. Replaces any pending action.
      *
      * @param changes 1 for the next change, or 0 to cancel
      */

@@ -49,7 +49,7 @@ final class SimulatedEtcd {
         this.clock = scheduler.newProcess("etcd");
     }
 
-    /** Creates a running cluster with an elected leader, and with data directories that have no files. */
+    /** Creates a running cluster with an elected leader and in-memory data stores. */
     SimulatedEtcd(Scheduler scheduler, List<String> hosts) {
         this(scheduler);
         hosts.forEach(host -> node(host).configure(NodeSettings.of(host, hosts), new InMemoryDataStore()));
@@ -153,12 +153,15 @@ final class SimulatedEtcd {
         return raft.changeCount();
     }
 
-    /** Returns the keys under a prefix in the cluster that committed last, even if it has lost its quorum since. */
+    /**
+     * Returns the keys under a prefix as of the latest commit in any cluster, even if that cluster has since lost
+     * quorum.
+     */
     List<KeyValue> committedKeys(String prefix) {
         return raft.lastCommit().map(entry -> entry.state().keys().list(prefix)).orElse(List.of());
     }
 
-    /** Returns the leases in the cluster that committed last. */
+    /** Returns the leases as of the latest commit in any cluster. */
     List<Long> leases() {
         return raft.lastCommit()
                 .map(entry -> List.copyOf(entry.state().leases().keySet()))

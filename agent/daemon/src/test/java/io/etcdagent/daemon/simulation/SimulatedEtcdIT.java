@@ -252,7 +252,7 @@ class SimulatedEtcdIT {
 
                 @Override
                 public void onError(EtcdException cause) {
-                    changes.add("ended: " + cause.getMessage());
+                    changes.add("error: " + cause.getMessage());
                 }
             }));
             while (startedEvents.isEmpty()) {

@@ -9,19 +9,19 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 
-/** The hooks of a simulated host: one that installs etcd, and the reboot hook under any other name. */
+/** The hooks of a simulated host. The install hook installs etcd, and any other name runs the reboot hook. */
 final class SimulatedHooks implements Hooks {
 
     static final String INSTALL = "install";
 
     private static final Duration MAX_INSTALL_TIME = Duration.ofMinutes(1);
 
-    /** What the install hook does. */
+    /** The behavior of the install hook. */
     enum Behavior {
         INSTALLS_TARGET,
         INSTALLS_NOTHING,
         INSTALLS_OTHER_PATCH,
-        /** The preflight check refuses to start that version. */
+        /** Installs a version that the preflight check refuses to start. */
         INSTALLS_INCOMPATIBLE,
         FAILS_AFTER_INSTALLING,
         MISSING

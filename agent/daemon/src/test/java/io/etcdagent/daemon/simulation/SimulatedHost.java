@@ -74,7 +74,7 @@ final class SimulatedHost {
     private Optional<SimulatedAgent> agent = Optional.empty();
     private Consumer<SimulatedAgent> agentListener = newAgent -> {};
 
-    /** Changes what the agent reads and writes in etcd, to imitate another version of it. */
+    /** Transforms the agent's etcd reads and writes to emulate a different agent version. */
     private UnaryOperator<EtcdConnections> agentVersion = UnaryOperator.identity();
 
     private boolean poweredOn = true;
@@ -203,7 +203,7 @@ final class SimulatedHost {
         return etcd.node(name).data();
     }
 
-    /** Returns all data on the disks, including backups and data that is staged or was moved aside. */
+    /** Returns all copies of etcd's data on the disks, including backups and data that is staged or was moved aside. */
     List<DataCopy> allCopies() {
         List<DataCopy> copies = new ArrayList<>();
         disk.root().forEachFile("", (path, file) -> {
@@ -289,7 +289,7 @@ final class SimulatedHost {
         restartAgent();
     }
 
-    /** Does what {@code etcd-agent --check-start} does, and returns whether etcd may be started. */
+    /** Simulates {@code etcd-agent --check-start}, and returns whether etcd may be started. */
     private boolean checkStart() {
         SimulatedTime time = scheduler.newProcess(name);
         SimulatedPlatform platform = new SimulatedPlatform(this, time);

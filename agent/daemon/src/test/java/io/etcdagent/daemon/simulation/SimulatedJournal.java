@@ -12,7 +12,7 @@ final class SimulatedJournal {
     /**
      * An invocation that has ended.
      *
-     * @param nextStartMessage what systemd logged before it started the next one
+     * @param nextStartMessage the message that systemd logged before the next invocation
      */
     private record Invocation(String id, List<String> lines, String nextStartMessage) {}
 

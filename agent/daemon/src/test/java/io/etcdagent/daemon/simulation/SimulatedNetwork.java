@@ -121,11 +121,11 @@ final class SimulatedNetwork {
                     && remote.clusterId().equals(local.clusterId())
                     && !remote.removedMembers().contains(local.memberId())
                     && isConnected(from.host(), to.host())
-                    && (knowsUrl(from, to) || knowsUrl(to, from));
+                    && (hasPeerUrlOf(from, to) || hasPeerUrlOf(to, from));
         });
     }
 
-    private static boolean knowsUrl(EtcdNode from, EtcdNode to) {
+    private static boolean hasPeerUrlOf(EtcdNode from, EtcdNode to) {
         return from.runningData()
                 .membership()
                 .find(to.runningData().memberId())

@@ -15,7 +15,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 import java.util.function.Consumer;
 
-/** Wraps the shipped operation store on a simulated disk, to inject failures and to let invariants read it. */
+/** Wraps the production operation store on a simulated disk, to inject failures and to let invariants read it. */
 final class SimulatedOperationStore implements OperationStore {
 
     private static final String FILE = SimulatedDisk.STATE_DIRECTORY + "/" + FILE_NAME;
@@ -93,7 +93,7 @@ final class SimulatedOperationStore implements OperationStore {
 
     @Override
     public Optional<OperationCheckpoint> read() throws OperationStoreException {
-        // An empty file can only be the result of a missing sync, which the shipped store reports.
+        // An empty file can only be the result of a missing sync, which the production store reports.
         return storedCheckpoint().isEmpty() ? delegate.read() : storedCheckpoint();
     }
 

@@ -23,27 +23,33 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * An operator who runs {@code health} on every host, and then only the commands that the product prints, exactly as
- * printed and on the hosts that it names. It knows nothing about etcd, and does not read the purpose of a step.
+ * A simulated operator that runs {@code health} on every host, and then runs only the suggested commands, verbatim and
+ * on the specified hosts. It has no etcd-specific logic and ignores the description of each step.
  *
  * <p>It follows the latest output first, and starts over with {@code health} after each change. It waits before it
  * confirms that the quorum is lost, waits again before it accepts a loss of writes, and never takes an optional step.
  */
 final class SimulatedOperator {
 
-    /** The pauses while no step helps. Together, the first four exceed the timeout of every operation. */
+    /**
+     * The backoff delays used while no step makes progress. Together, the first four exceed the timeout of every
+     * operation.
+     */
     private static final List<Duration> PAUSES =
             Stream.of(10, 20, 60, 300, 540, 2800).map(Duration::ofSeconds).toList();
 
-    /** The remaining pauses let the product report a member as absent, which takes longer during its maintenance. */
+    /**
+     * The number of pauses if no host is lost. The remaining pauses give the agents time to report a member as absent,
+     * which takes longer if the member is under maintenance.
+     */
     private static final int PAUSES_WITHOUT_LOST_HOST = 4;
 
     private static final Duration CHANGE_DELAY = Duration.ofSeconds(6);
     private static final int MAX_CHANGES = 25;
-    private static final int LOSS_RELUCTANCE = 2;
-    private static final int BACKUP_RELUCTANCE = 10;
+    private static final int LOSS_COST = 2;
+    private static final int BACKUP_COST = 10;
 
-    /** How often a command may take effect in the same situation. A repetition can be due to timing. */
+    /** How many times a command may take effect in the same cluster state. Timing can cause legitimate repeats. */
     private static final int MAX_REPETITIONS = 3;
 
     /** Thrown when the advice does not lead to a healthy cluster. */
@@ -59,9 +65,10 @@ final class SimulatedOperator {
      * A command to run on a host.
      *
      * @param host empty for a new host
-     * @param reluctance orders the tasks. Up to {@link #LOSS_RELUCTANCE}, it is the number of pauses before the task
+     * @param cost the sort key, lowest first; also the number of pauses before the task runs, capped at {@link
+     *     #LOSS_COST}
      */
-    private record Task(Optional<SimulatedHost> host, String line, Optional<Condition> condition, int reluctance) {
+    private record Task(Optional<SimulatedHost> host, String line, Optional<Condition> condition, int cost) {
         String key() {
             return host.map(SimulatedHost::name).orElse("new host") + "$ " + line;
         }
@@ -92,13 +99,13 @@ final class SimulatedOperator {
             if (progress == Progress.CHANGED) {
                 pauses = 0;
                 scheduler.sleep(CHANGE_DELAY, "let the change take effect");
-            } else if (complete && isHealthy() && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_RELUCTANCE)) {
+            } else if (complete && isHealthy() && (progress == Progress.NOTHING_TO_DO || pauses >= LOSS_COST)) {
                 // A host that is no longer a member does not keep the cluster from being healthy.
                 return;
             } else if (pauses >= (inventory.hasLostHost() ? PAUSES.size() : PAUSES_WITHOUT_LOST_HOST)) {
-                throw deadEnd("no step helps");
+                throw deadEnd("no step makes progress");
             } else {
-                say("waits for " + PAUSES.get(pauses));
+                log("waits for " + PAUSES.get(pauses));
                 scheduler.sleep(PAUSES.get(pauses++), "wait for a change");
             }
         }
@@ -121,7 +128,7 @@ final class SimulatedOperator {
         for (SimulatedHost host : hosts) {
             shell.health(host).ifPresent(report -> {
                 reports.put(host, report);
-                say(host.name() + "$ etcd-agentctl health", Shell.summarize(report), report.next());
+                log(host.name() + "$ etcd-agentctl health", Shell.summarize(report), report.next());
             });
         }
         reports.forEach((host, report) -> tasks.addAll(toTasks(host, report.next(), 0)));
@@ -129,7 +136,7 @@ final class SimulatedOperator {
                 .allMatch(host -> reports.containsKey(host) || inventory.isLost(host.name()));
     }
 
-    /** Returns whether some host is healthy, and so is every host that a healthy one lists as a member. */
+    /** Returns whether at least one host is healthy and all members listed by healthy hosts are also healthy. */
     private boolean isHealthy() {
         List<HealthReport> healthyReports = reports.values().stream()
                 .filter(report -> report.verdict() == Verdict.HEALTHY)
@@ -154,12 +161,12 @@ final class SimulatedOperator {
         reports.keySet().forEach(host -> attempted.add(host.name() + "$ etcd-agentctl health"));
         Progress progress = Progress.NOTHING_TO_DO;
         while (!tasks.isEmpty()) {
-            Task task = Collections.min(tasks, Comparator.comparingInt(Task::reluctance));
+            Task task = Collections.min(tasks, Comparator.comparingInt(Task::cost));
             tasks.remove(task);
             if (!isConfirmed(task) || !attempted.add(task.key())) {
                 continue;
             }
-            if (Math.min(task.reluctance(), LOSS_RELUCTANCE) > pauses) {
+            if (Math.min(task.cost(), LOSS_COST) > pauses) {
                 progress = Progress.BLOCKED;
                 continue;
             }
@@ -168,7 +175,7 @@ final class SimulatedOperator {
                 continue;
             }
             Output output = shell.run(host.get(), task.line());
-            say(host.get().name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
+            log(host.get().name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
             List<Command> commands = commands(task);
             boolean mutating = commands.stream().anyMatch(Command::isMutating);
             if (mutating && output.outcome() != Outcome.REFUSED && output.outcome() != Outcome.FAILED) {
@@ -185,7 +192,7 @@ final class SimulatedOperator {
                 return Progress.CHANGED;
             }
             progress = mutating ? Progress.BLOCKED : progress;
-            tasks.addAll(0, toTasks(host.get(), output.steps(), task.reluctance()));
+            tasks.addAll(0, toTasks(host.get(), output.steps(), task.cost()));
         }
         return progress;
     }
@@ -238,7 +245,7 @@ final class SimulatedOperator {
                 .orElse(true);
     }
 
-    /** Looks up the host of the member or of the operation that the command names in the health reports. */
+    /** Returns whether the host of the member or operation named in the command is lost. */
     private boolean isSubjectLost(Task task) {
         Command command = commands(task).get(0);
         if (command instanceof Command.Unlock unlock) {
@@ -261,24 +268,24 @@ final class SimulatedOperator {
         return inventory.hasLostHost();
     }
 
-    private List<Task> toTasks(SimulatedHost origin, List<NextStep> steps, int minReluctance) {
+    private List<Task> toTasks(SimulatedHost origin, List<NextStep> steps, int minCost) {
         List<Task> result = new ArrayList<>();
         for (NextStep step : steps) {
             String line = step.command();
             if (line != null && step.condition() != Condition.OTHER) {
                 Optional<Condition> condition = Optional.ofNullable(step.condition());
-                int reluctance = Math.max(minReluctance, reluctance(line, condition));
-                targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, reluctance)));
+                int cost = Math.max(minCost, cost(line, condition));
+                targets(origin, step).forEach(host -> result.add(new Task(host, line, condition, cost)));
             }
         }
         return result;
     }
 
-    /** Among the steps that lose writes, the operator prefers few overrides to many, and any data to a backup. */
-    private static int reluctance(String line, Optional<Condition> condition) {
+    /** Ranks a step. Among steps that lose writes, fewer overrides are preferred, and restoring a backup comes last. */
+    private static int cost(String line, Optional<Condition> condition) {
         if (condition.equals(Optional.of(Condition.LOSS_ACCEPTED))) {
             int overrides = line.split("--override", -1).length - 1;
-            return LOSS_RELUCTANCE + overrides + (line.contains("--backup") ? BACKUP_RELUCTANCE : 0);
+            return LOSS_COST + overrides + (line.contains("--backup") ? BACKUP_COST : 0);
         }
         return condition.equals(Optional.of(Condition.QUORUM_LOST)) ? 1 : 0;
     }
@@ -309,12 +316,12 @@ final class SimulatedOperator {
                 : hosts.map(Optional::of).toList();
     }
 
-    private void say(String action) {
+    private void log(String action) {
         transcript.add(String.format(Locale.ROOT, "%9.1f  %s", scheduler.nanos() / 1e9, action));
     }
 
-    private void say(String command, String output, List<NextStep> steps) {
-        say(command);
+    private void log(String command, String output, List<NextStep> steps) {
+        log(command);
         if (!output.strip().equals(Outcome.SUCCEEDED.toString())) {
             transcript.add("             " + output);
         }

@@ -46,7 +46,7 @@ final class SimulatedPlatform extends Platform {
     private final SimulatedHost host;
     private final SimulatedTime time;
 
-    /** Discovery runs at every health check while etcd is down. */
+    /** Cached because discovery runs at every health check while etcd is down. */
     private final Map<NodeSettings, Definition> definitions = new LinkedHashMap<>();
 
     SimulatedPlatform(SimulatedHost host, SimulatedTime time) {
@@ -54,7 +54,7 @@ final class SimulatedPlatform extends Platform {
         this.time = time;
     }
 
-    /** Returns the agent's configuration, with the defaults and what it discovers about etcd. */
+    /** Returns the agent's configuration, based on the defaults and the discovered etcd settings. */
     ConfigReport loadConfig() {
         UnitName unit = new UnitName(host.unit().name());
         DiscoveryResult discovery = discover(unit);

@@ -56,7 +56,7 @@ final class SimulatedPrograms extends ProcessLauncher {
         return processes.stream().anyMatch(StagingProcess::isAlive);
     }
 
-    /** The calls of the preflight do not wait, because it holds a monitor. */
+    /** Runs a command. Commands issued by the preflight must not wait, because the preflight holds a monitor. */
     @Override
     public Command.Result run(Command command) throws IOException {
         if (command.argv().contains("iflag=nocache")) {

@@ -97,7 +97,7 @@ final class SimulatedSockets extends Network {
 
             @Override
             public void close() {
-                // The port is not reserved against etcd.
+                // The simulated port was never bound, so there is nothing to release.
             }
         };
     }

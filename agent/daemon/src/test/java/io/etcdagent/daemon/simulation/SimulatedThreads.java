@@ -28,7 +28,7 @@ record SimulatedThreads(Executor executor, BooleanSupplier monitorCheck) {
         }
     }
 
-    /** The threads are reused across runs, because starting one costs more than its work in a run. */
+    /** The threads are reused across runs, because starting one costs more than the work it does in a run. */
     private static SimulatedThreads platform() {
         Executor executor = Executors.newCachedThreadPool(task -> {
             Thread thread = new Thread(task, "simulated");

@@ -153,7 +153,7 @@ final class SimulatedUnit implements EtcdUnit {
         return SimulatedDisk.ETCD_PROGRAM + "-" + version;
     }
 
-    /** Returns what procfs shows about the running process. */
+    /** Returns the procfs information for the running process. */
     EtcdProcessInfo process() throws IOException {
         NodeSettings running = runningSettings().orElseThrow(() -> new NoSuchFileException("/proc/PID/stat"));
         return new EtcdProcessInfo(stateChangedAt, disk.path(executable(running.version())));

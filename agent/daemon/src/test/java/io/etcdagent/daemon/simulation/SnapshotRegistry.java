@@ -8,7 +8,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
 
-/** Remembers the data behind each snapshot that a member has sent, because the file contains only part of it. */
+/** Maps each snapshot that a member has sent to the full data, because the snapshot file contains only a subset. */
 final class SnapshotRegistry {
 
     private final Map<ByteBuffer, EtcdData> snapshots = new HashMap<>();

@@ -83,7 +83,7 @@ class UnusualMemberSimulationTest {
         Scheduler.runMany(1, UnusualMemberSimulationTest::emptyDirectoryScenario);
     }
 
-    /** An operator has added a learner that is meant to remain one. It is restarted, and then loses its data. */
+    /** An operator has added a permanent learner. The learner is restarted and then loses its data. */
     static void learnerScenario(Scheduler scheduler) throws Exception {
         RepairFixture fixture = new RepairFixture(scheduler, 3);
         NodeSettings settings = NodeSettings.of("learner", List.of("host1", "host2", "host3", "learner"))

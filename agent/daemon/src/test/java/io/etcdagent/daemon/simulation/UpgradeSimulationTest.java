@@ -236,23 +236,23 @@ class UpgradeSimulationTest {
         });
     }
 
-    /** The results of a previous check are still in etcd, and a client adds its own. */
+    /** The results of a previous check are still in etcd, and a client adds a forged result. */
     @Test
     @Tag("long")
     void oldOrForgedResult_doesNotReplaceSilentAgent() {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
             assertEquals(List.of(), cluster.failedGates(NEW));
-            SimulatedHost silent = cluster.hosts.get(2);
+            SimulatedHost frozen = cluster.hosts.get(2);
             String key = SimulatedAgent.KEYS.hostCheckResult(
-                    silent.data().orElseThrow().memberId());
+                    frozen.data().orElseThrow().memberId());
             Supplier<String> request = () -> cluster.fixture
                     .etcd
                     .committedKeys(SimulatedAgent.KEYS.hostCheckRequest())
                     .get(0)
                     .value();
             String oldRequest = request.get();
-            silent.freeze(Duration.ofSeconds(55));
+            frozen.freeze(Duration.ofSeconds(55));
             scheduler.newProcess("client").start("forge", () -> {
                 scheduler.waitUntil(() -> !request.get().equals(oldRequest), Scheduler.FOREVER, "await the request");
                 String id = request.get().replaceFirst(".*?([0-9a-f-]{36}).*", "$1");

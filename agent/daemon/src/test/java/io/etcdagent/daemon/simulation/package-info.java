@@ -12,20 +12,21 @@
  * are registered with {@link Scheduler#addInvariant}. {@code RestartLockSimulationTest} is the simplest example. {@code
  * AgentSimulationTest} runs the production {@code AgentServices} ({@link SimulatedAgent}).
  *
- * <p><b>Hosts.</b> A {@link SimulatedHost} runs the shipped agent without its listeners. Its files are on a {@link
- * SimulatedDisk}, which loses what was not synced when the power fails. {@link EtcdFiles} renders etcd's data in the
+ * <p><b>Hosts.</b> A {@link SimulatedHost} runs the production agent without its listeners. Its files are on a {@link
+ * SimulatedDisk}, which loses unsynced changes in a power failure. {@link EtcdFiles} renders etcd's data in the
  * real file formats when the agent reads it. {@link SimulatedPrograms} stands in for the staging etcd and etcdutl. TLS,
  * config files, wrapper scripts, a separate WAL directory and file permissions are not simulated.
  *
- * <p><b>The bad day.</b> {@link BadDay} runs random commands and every {@link Fault} on a cluster of a random size, while
- * {@link BadDayInvariants} checks the guarantees. When the faults end, {@link SimulatedOperator} must repair the cluster
- * with only the commands that the product prints, which {@link Shell} runs on the simulated hosts. A failure starts with
- * the operator's transcript and a short history. {@code BadDaySimulationTest} prints the {@link Statistics} of all runs.
+ * <p><b>Chaos testing.</b> {@link BadDay} runs random commands and every {@link Fault} on a cluster of a random size,
+ * while {@link BadDayInvariants} checks the guarantees. When the faults end, {@link SimulatedOperator} must repair the
+ * cluster with only the commands that the product prints, which {@link Shell} runs on the simulated hosts. A failure
+ * report starts with the operator's transcript and a short history. {@code BadDaySimulationTest} prints the {@link
+ * Statistics} of all runs.
  *
- * <p><b>Long runs.</b> {@code packaging/tests/simulate.sh} runs any number of bad days in several processes, lists the
- * seeds that violate a guarantee, and merges the statistics. It is much faster than the tests, because it uses virtual
- * threads and the optimizing compiler. The expensive tests run all their seeds only with
- * {@code -Dsimulation.long=true}.
+ * <p><b>Long runs.</b> {@code packaging/tests/simulate.sh} runs any number of these schedules in several processes,
+ * lists the seeds that violate a guarantee, and merges the statistics. It is much faster than the tests, because it
+ * uses virtual threads and the optimizing compiler. The expensive tests run all their seeds only with {@code
+ * -Dsimulation.long=true}.
  *
  * <p><b>Reproducing a failure.</b> A failure reports its seed and a trace that includes the agents' log. Rerun the test
  * with {@code -Dsimulation.seed=SEED}, which also disables the real-time limit for debugging. {@code

@@ -17,7 +17,7 @@ import java.util.function.Supplier;
 /** The file system tree of one host. Not thread-safe. */
 public final class MemoryFileSystem extends FileSystem {
 
-    /** Is called on the thread that performs an operation. It may wait, or throw to prevent the operation. */
+    /** A callback that runs on the thread performing an operation. It may wait, or throw to prevent the operation. */
     public interface Listener {
 
         /** Called before every operation. */

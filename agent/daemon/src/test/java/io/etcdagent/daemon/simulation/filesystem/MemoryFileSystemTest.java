@@ -27,7 +27,7 @@ class MemoryFileSystemTest {
         return new MemoryFileSystem(() -> Instant.EPOCH, new MemoryFileSystem.Listener() {});
     }
 
-    /** Updates a file that durably contains "old", and returns everything that it can contain after a power cut. */
+    /** Updates a file that durably contains "old", and returns all of its possible contents after a power cut. */
     private static Set<String> contentsAfterPowerCut(Update update) throws IOException {
         Set<String> contents = new HashSet<>();
         Random random = new Random(1);

@@ -33,12 +33,14 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 
-/** The system calls of a {@link MemoryFileSystem}, with the errors that Linux returns. */
+/** Implements the operations of a {@link MemoryFileSystem}, with the errors that Linux returns. */
 final class MemoryProvider extends FileSystemProvider {
 
     static final String NO_SPACE = "No space left on device";
 
-    /** Has no stack trace, because every {@code Files.exists} on a missing file creates one. */
+    /**
+     * Omits the stack trace, because this exception is created by every {@code Files.exists} call on a missing file.
+     */
     private static final class MissingFileException extends NoSuchFileException {
         private static final long serialVersionUID = 1;
 

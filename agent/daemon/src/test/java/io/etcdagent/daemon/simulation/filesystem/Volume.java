@@ -55,7 +55,7 @@ public final class Volume extends FileStore {
         return changeCount;
     }
 
-    /** Loses a random part of what was not synced. */
+    /** Discards a random subset of the unsynced changes. */
     public void cutPower(Random random) {
         int survivingCount = random.nextInt(uncommittedChanges.size() + 1);
         for (int i = uncommittedChanges.size() - 1; i >= survivingCount; i--) {

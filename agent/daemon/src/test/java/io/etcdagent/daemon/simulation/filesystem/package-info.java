@@ -1,6 +1,6 @@
 /**
- * An in-memory {@code java.nio} file system that can be full, and that loses what was not synced when the power fails.
- * The agent's storage code runs on it unchanged.
+ * An in-memory {@code java.nio} file system that simulates full disks and the loss of unsynced changes in a power
+ * failure. The agent's storage code runs on it unchanged.
  *
  * <p>The agent uses {@code Files} and {@code FileChannel}, which report each operation to a {@link
  * MemoryFileSystem.Listener}. Simulated components and invariants use {@link Inode} and {@link Volume} directly.
