@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.simulation.Command;
 import io.etcdagent.daemon.simulation.CommandParser;
-import io.etcdagent.daemon.simulation.RetrySteps;
+import io.etcdagent.daemon.simulation.RetryNextSteps;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
@@ -116,7 +116,7 @@ class SimulatedCommandsTest extends CtlFixture {
 
         assertEquals(
                 printed.substring(printed.lastIndexOf("etcd-agentctl")),
-                RetrySteps.find(line, List.of(gate)).orElseThrow().command());
+                RetryNextSteps.find(line, List.of(gate)).orElseThrow().command());
     }
 
     @ParameterizedTest

@@ -3,7 +3,7 @@ package io.etcdagent.daemon;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -72,7 +72,7 @@ public final class AgentCore implements AutoCloseable {
             StagingEtcd stagingEtcd,
             PeerCheck peerCheck,
             RestoredData restoredData,
-            OtherClusters otherClusters,
+            OtherClusterDetector otherClusters,
             Function<ClusterId, HighWaterMark> highWaterMark,
             StorageLimits storage,
             UpgradeCheck upgradeCheck,

@@ -11,11 +11,11 @@ import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
 import io.etcdagent.daemon.cluster.NewConnectionProbe;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
-import io.etcdagent.daemon.coordination.InvalidValues;
+import io.etcdagent.daemon.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.diagnosis.PreflightDiagnosis;
@@ -57,7 +57,7 @@ final class HostServices implements AgentCore.Extension {
     private final LocalState state;
     private final ClusterServices cluster;
     private final RollbackDetector rollbacks;
-    private final OtherClusters otherClusters;
+    private final OtherClusterDetector otherClusters;
     private final NewConnectionProbe newConnections;
     private final ConnectivityMonitor connectivity;
     private final NodeMonitor nodeMonitor;
@@ -65,7 +65,7 @@ final class HostServices implements AgentCore.Extension {
     private final PreflightMonitor preflightMonitor;
     private final Diagnostics diagnostics;
     private final DiskSpaceReports diskSpace;
-    private final InvalidValues invalidValues;
+    private final InvalidValueScanner invalidValues;
     private final Backups backups;
     private final UpgradeCheck upgradeCheck;
 
@@ -92,7 +92,7 @@ final class HostServices implements AgentCore.Extension {
         LongSupplier nanoClock = time::nanos;
         HealthMonitor health = cluster.health();
 
-        otherClusters = new OtherClusters(
+        otherClusters = new OtherClusterDetector(
                 host.connections(),
                 CoreConfig.bootstrapPeers(config).clientUrls(),
                 cluster::latestView,
@@ -151,7 +151,7 @@ final class HostServices implements AgentCore.Extension {
                 cluster.registry()::lease,
                 config.healthInterval(),
                 time);
-        invalidValues = new InvalidValues(
+        invalidValues = new InvalidValueScanner(
                 cluster.coordinationClient(),
                 cluster.sharedState(),
                 config.keys(),
@@ -181,7 +181,7 @@ final class HostServices implements AgentCore.Extension {
                 time);
     }
 
-    OtherClusters otherClusters() {
+    OtherClusterDetector otherClusters() {
         return otherClusters;
     }
 

@@ -5,7 +5,7 @@ import io.etcdagent.daemon.checks.DiskSpaceReports;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.coordination.InvalidValues.Section;
+import io.etcdagent.daemon.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.operation.replace.RebuildRecord;

@@ -15,7 +15,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector.Loss;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.coordination.CoordinationException.UnsupportedFormatException;
-import io.etcdagent.daemon.coordination.InvalidValues.Section;
+import io.etcdagent.daemon.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.KeyValue;

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.coordination.CoordinationException.UnsupportedFormatException;
-import io.etcdagent.daemon.coordination.InvalidValues.Section;
+import io.etcdagent.daemon.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.time.SystemTime;

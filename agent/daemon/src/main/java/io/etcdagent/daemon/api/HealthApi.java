@@ -9,7 +9,7 @@ import io.etcdagent.daemon.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.cluster.HealthReporter;
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.SharedState;
@@ -75,7 +75,7 @@ public final class HealthApi implements AgentApi.Health {
     private final Operations operations;
     private final Rollouts rollouts;
     private final Backups backups;
-    private final OtherClusters clusters;
+    private final OtherClusterDetector clusters;
     private final GateCheck gateCheck;
     private final Guard guard;
     private final Supplier<Optional<LocalNode>> node;
@@ -100,7 +100,7 @@ public final class HealthApi implements AgentApi.Health {
             Operations operations,
             Rollouts rollouts,
             Backups backups,
-            OtherClusters clusters,
+            OtherClusterDetector clusters,
             GateCheck gateCheck,
             Guard guard,
             Supplier<Optional<LocalNode>> node,

@@ -592,7 +592,7 @@ public final class ClusterProbe {
     private AlarmsResult readAlarms(List<MemberObservation> observations, boolean force, Deadline deadline) {
         boolean alarmFree = observations.stream()
                 .allMatch(observation -> observation.isHealthy()
-                        && observation.status().orElseThrow().isKnownAlarmFree());
+                        && observation.status().orElseThrow().confirmsNoAlarms());
         if (alarmFree && !force) {
             return new AlarmsResult(List.of(), Optional.empty());
         }

@@ -196,7 +196,7 @@ public record ClusterView(
             return List.of(
                     new NextStep("To check the agent's endpoint", "etcd-agent --check-config"),
                     RollbackDetector.acceptStep("If the whole cluster was restored or recreated"),
-                    OtherClusters.rejoinStep("If only this host was restored", unit));
+                    OtherClusterDetector.rejoinStep("If only this host was restored", unit));
         }
     }
 

@@ -82,8 +82,8 @@ public final class HealthReporter {
                     new NextStep("To read the agent's log", "journalctl -u etcd-agent -n 50"),
                     new NextStep("To restart the agent", "systemctl restart etcd-agent"));
         }
-        List<NextStep> steps = new ArrayList<>(OtherClusters.findConflict(view, node.unitName())
-                .map(OtherClusters.Conflict::nextSteps)
+        List<NextStep> steps = new ArrayList<>(OtherClusterDetector.findConflict(view, node.unitName())
+                .map(OtherClusterDetector.Conflict::nextSteps)
                 .or(() -> view.clusterMismatch().map(mismatch -> mismatch.nextSteps(node.unitName())))
                 .orElse(List.of()));
         if (view.dataLoss().cluster().isPresent()) {
@@ -117,7 +117,7 @@ public final class HealthReporter {
             steps.addAll(MemberAdvice.joiningSteps(view, member));
         }
         steps.addAll(MemberAdvice.flappingSteps(view, member));
-        steps.addAll(MemberAdvice.absenceSteps(view, member));
+        steps.addAll(MemberAdvice.unreachableMemberSteps(view, member));
         return steps;
     }
 
@@ -204,7 +204,7 @@ public final class HealthReporter {
      */
     private List<String> clusterWideFindings(ClusterView cluster) {
         List<String> reasons = new ArrayList<>();
-        OtherClusters.findConflict(cluster, node.unitName()).ifPresent(conflict -> reasons.add(conflict.cause()));
+        OtherClusterDetector.findConflict(cluster, node.unitName()).ifPresent(conflict -> reasons.add(conflict.cause()));
         cluster.dataLoss().cluster().ifPresent(reasons::add);
         TlsAdvice.forClients(cluster)
                 .or(() -> TlsAdvice.forPeers(cluster))

@@ -72,7 +72,7 @@ public final class MemberAdvice {
     }
 
     /** Returns the commands that remove or replace an absent member, or an empty list if it is not absent. */
-    public static List<NextStep> absenceSteps(ClusterView cluster, Member member) {
+    public static List<NextStep> unreachableMemberSteps(ClusterView cluster, Member member) {
         if (!cluster.connectivity().absent().containsKey(member.id())) {
             return List.of();
         }

@@ -115,7 +115,7 @@ public record ConfigReport(
                 .map(CertificateFile::read)
                 .ifPresent(certificate -> problems.addAll(ConfigWarnings.checkAgentCertificate(certificate, now)));
         config.tls().map(TlsFiles::ca).ifPresent(ca -> {
-            problems.addAll(ConfigWarnings.checkAuthorities(CertificateFile.read(ca), now));
+            problems.addAll(ConfigWarnings.checkCaCertificates(CertificateFile.read(ca), now));
             serverCertificate
                     .map(CertificateFile::file)
                     .filter(certificate -> !CertificateInfo.isSignedBy(certificate, ca))
@@ -139,7 +139,7 @@ public record ConfigReport(
                     "Replace the key if it may have been exposed. To restrict access, run: chmod o= "
                             + ShellWords.quote(key)));
         }
-        problems.addAll(ConfigWarnings.checkAuthorities(
+        problems.addAll(ConfigWarnings.checkCaCertificates(
                 CertificateFile.read(listener.files().clientCa()), now));
         return problems;
     }

@@ -68,7 +68,7 @@ public final class ValueFormat<T extends Record> {
         return value;
     }
 
-    /** Like {@link #read}, but returns empty for an invalid value, which {@link InvalidValues} reports. */
+    /** Like {@link #read}, but returns empty for an invalid value, which {@link InvalidValueScanner} reports. */
     public Optional<T> tryRead(KeyValue entry) {
         try {
             return Optional.of(read(entry));

@@ -2,8 +2,8 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.MemberAdvice;
-import io.etcdagent.daemon.cluster.OtherClusters;
-import io.etcdagent.daemon.cluster.OtherClusters.Conflict;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
+import io.etcdagent.daemon.cluster.OtherClusterDetector.Conflict;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.etcd.Member;
@@ -27,7 +27,7 @@ final class ClusterEvidence {
     }
 
     private static Optional<Conflict> findSplit(Evidence evidence) {
-        return OtherClusters.findConflict(evidence.cluster(), evidence.node().unitName())
+        return OtherClusterDetector.findConflict(evidence.cluster(), evidence.node().unitName())
                 .filter(conflict -> evidence.cluster().isSplit());
     }
 
@@ -48,7 +48,7 @@ final class ClusterEvidence {
     }
 
     static List<NextStep> absenceRemedy(Evidence evidence) {
-        return collectSteps(evidence, MemberAdvice::absenceSteps);
+        return collectSteps(evidence, MemberAdvice::unreachableMemberSteps);
     }
 
     private static ConditionResult describeMembers(

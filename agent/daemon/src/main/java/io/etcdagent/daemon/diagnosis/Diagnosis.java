@@ -201,7 +201,7 @@ final class Diagnosis {
                 reasons.add(writeLossRisk.get());
                 steps.addAll(NextSteps.keepOrReplace(evidence));
             } else {
-                steps.addAll(confirmed ? NextSteps.replace(evidence) : NextSteps.confirmFirst());
+                steps.addAll(confirmed ? NextSteps.replace(evidence) : NextSteps.confirmManually());
             }
             recovery = confirmed && writeLossRisk.isEmpty() ? recovery : RecoveryAdvice.OPERATOR_DECISION;
         }

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.MemberAdvice;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -35,9 +35,9 @@ final class NextSteps {
      * Suggests a start, unless it could bootstrap an empty cluster or revive a cluster that was replaced by a rebuild.
      */
     static List<NextStep> start(Evidence evidence) {
-        if (OtherClusters.findSuccessor(evidence.cluster()).isPresent()) {
+        if (OtherClusterDetector.findSuccessor(evidence.cluster()).isPresent()) {
             return List.of(
-                    new NextStep("Another cluster has replaced this one. To join it", OtherClusters.JOIN_COMMAND),
+                    new NextStep("Another cluster has replaced this one. To join it", OtherClusterDetector.JOIN_COMMAND),
                     new NextStep(
                                     "To return to this cluster instead, stop etcd on the hosts of the other one, then run",
                                     START)
@@ -84,7 +84,7 @@ final class NextSteps {
     /**
      * Returns the steps for a data problem that etcd has logged, but that neither the disk nor the cluster confirms.
      */
-    static List<NextStep> confirmFirst() {
+    static List<NextStep> confirmManually() {
         return List.of(
                 new NextStep("The log alone is not conclusive. To check again", DIAGNOSE),
                 new NextStep(
@@ -336,9 +336,9 @@ final class NextSteps {
 
     /** Returns the join steps if this cluster has no quorum and another one is serving, which indicates a rebuild. */
     private static List<NextStep> joinOtherCluster(Evidence evidence) {
-        return OtherClusters.findConflict(evidence.cluster(), evidence.node().unitName())
+        return OtherClusterDetector.findConflict(evidence.cluster(), evidence.node().unitName())
                 .filter(conflict -> evidence.cluster().servingVoters().isEmpty())
-                .map(OtherClusters.Conflict::nextSteps)
+                .map(OtherClusterDetector.Conflict::nextSteps)
                 .orElse(List.of());
     }
 

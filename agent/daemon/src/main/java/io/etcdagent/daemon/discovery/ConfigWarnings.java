@@ -197,7 +197,7 @@ public final class ConfigWarnings {
      * Checks that a CA file contains at least one valid certificate. Additional expired ones are harmless. An
      * unreadable file is reported when it is loaded.
      */
-    public static List<ConfigProblem> checkAuthorities(CertificateFile file, Instant now) {
+    public static List<ConfigProblem> checkCaCertificates(CertificateFile file, Instant now) {
         List<CertificateInfo> authorities = file.certificates();
         boolean usable = authorities.stream()
                 .anyMatch(authority -> !now.isBefore(authority.notBefore()) && !now.isAfter(authority.notAfter()));

@@ -70,7 +70,7 @@ public record MemberStatus(
     }
 
     /** Returns true if the status proves that no alarm is active. Since 3.4, alarms appear in {@link #errors}. */
-    public boolean isKnownAlarmFree() {
+    public boolean confirmsNoAlarms() {
         return errors.isEmpty() && !isBefore34(version);
     }
 

@@ -61,7 +61,7 @@ record OtherMembers(MemberList memberList, Optional<Member> local, ClusterView c
         return Stream.concat(
                         Stream.of(diagnoseUnhealthyVoters()),
                         unhealthyVoters().stream()
-                                .flatMap(member -> MemberAdvice.absenceSteps(cluster, member).stream()))
+                                .flatMap(member -> MemberAdvice.unreachableMemberSteps(cluster, member).stream()))
                 .toArray(NextStep[]::new);
     }
 

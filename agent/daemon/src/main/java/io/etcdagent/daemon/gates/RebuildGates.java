@@ -12,7 +12,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.unit.ManualCommands;
@@ -208,7 +208,7 @@ public final class RebuildGates {
                     "The peers of this node serve another cluster: "
                             + context.otherClusters().get() + ".",
                     "If that cluster is unrelated, remove its hosts from ETCD_INITIAL_CLUSTER and restart etcd-agent.",
-                    new NextStep("If it is the rebuilt cluster, join it", OtherClusters.JOIN_COMMAND));
+                    new NextStep("If it is the rebuilt cluster, join it", OtherClusterDetector.JOIN_COMMAND));
         }
         List<Peer> runningPeers = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
         NextStep stop = NextStep.run("systemctl stop " + ShellWords.quote(unit)).optional();

@@ -40,7 +40,7 @@ import java.util.stream.Collectors;
 /** The gates for removing and replacing the dead local member. */
 public final class RecoverGates {
 
-    public static final NextStep SHOW_STEPS = new NextStep("To see how to fix this", "etcd-agentctl diagnose");
+    public static final NextStep RUN_DIAGNOSE = new NextStep("To see how to fix this", "etcd-agentctl diagnose");
 
     private static final String RELOAD_SETTINGS_COMMAND =
             "/usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
@@ -54,7 +54,7 @@ public final class RecoverGates {
             hard(GateId.QUORUM_AFTER_STOP, context -> context.evaluateOthers(RecoverGates::quorumAfterStop)),
             soft(
                     GateId.NO_ALARM,
-                    context -> StopGates.noAlarm(context.cluster(), Set.of()).withAdvice(SHOW_STEPS)),
+                    context -> StopGates.noAlarm(context.cluster(), Set.of()).withAdvice(RUN_DIAGNOSE)),
             hard(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(RecoverGates::noLearnerJoining)),
             hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
@@ -177,10 +177,10 @@ public final class RecoverGates {
                     "The cluster has no quorum (last seen " + cluster.listAge().toSeconds()
                             + " s ago), so no member can be removed or added.",
                     "Diagnose the cluster before deciding whether to wait or to rebuild.",
-                    SHOW_STEPS);
+                    RUN_DIAGNOSE);
         }
         return StopGates.checkMemberList(cluster, context.manualCommands().unit())
-                .map(failure -> failure.withAdvice(SHOW_STEPS))
+                .map(failure -> failure.withAdvice(RUN_DIAGNOSE))
                 .orElseGet(() -> pass("Cluster "
                         + cluster.members().orElseThrow().clusterId().hex() + " has a quorum without this member."));
     }
@@ -307,7 +307,7 @@ public final class RecoverGates {
         List<Member> joiningMembers = others.all().stream()
                 .filter(member -> member.learner() || !member.isStarted())
                 .toList();
-        return StopGates.noMemberJoining(joiningMembers).withAdvice(SHOW_STEPS);
+        return StopGates.noMemberJoining(joiningMembers).withAdvice(RUN_DIAGNOSE);
     }
 
     /** Passes if the other members agree on a leader other than the local member. */
@@ -435,13 +435,13 @@ public final class RecoverGates {
             return fail(
                     "Diagnosis (" + DiagnosisId.MEMBER_STALLED.wireName() + "): " + stalled.description()
                             + " It may still catch up, or it may have writes that the cluster lacks.",
-                    SHOW_STEPS);
+                    RUN_DIAGNOSE);
         }
         if (cause instanceof FailureCause.NotRecoverable notRecoverable) {
             return fail(
                     "Diagnosis (" + notRecoverable.id() + "): " + notRecoverable.description()
                             + " Replacing the member would not fix that.",
-                    SHOW_STEPS);
+                    RUN_DIAGNOSE);
         }
         return fail(
                         ((FailureCause.Unknown) cause).description(),

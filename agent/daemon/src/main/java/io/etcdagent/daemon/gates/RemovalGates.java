@@ -10,7 +10,7 @@ import static io.etcdagent.daemon.gates.GateResult.pass;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.StopGates.LockState;
@@ -92,7 +92,7 @@ public final class RemovalGates {
 
     private static GateResult clusterReachable(RemovalContext context) {
         ClusterView cluster = context.cluster();
-        return OtherClusters.findConflict(cluster, context.unit())
+        return OtherClusterDetector.findConflict(cluster, context.unit())
                 .map(conflict -> fail(conflict.cause(), conflict.nextSteps()))
                 .or(() -> StopGates.checkMemberList(cluster, context.unit()))
                 .orElseGet(() -> pass(

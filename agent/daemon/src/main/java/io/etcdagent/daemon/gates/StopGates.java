@@ -19,10 +19,10 @@ import static io.etcdagent.daemon.gates.GateResult.pass;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.MemberAdvice;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
-import io.etcdagent.daemon.coordination.InvalidValues;
+import io.etcdagent.daemon.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -168,7 +168,7 @@ public final class StopGates {
      * Passes if the member list can be trusted and contains the local member, and all responses are from one cluster.
      */
     private static GateResult clusterReachable(ClusterView cluster, String unit) {
-        Optional<GateResult> failure = OtherClusters.findConflict(cluster, unit)
+        Optional<GateResult> failure = OtherClusterDetector.findConflict(cluster, unit)
                 .map(conflict -> fail(conflict.cause(), conflict.nextSteps()))
                 .or(() -> checkClientTls(cluster))
                 .or(() -> checkMemberList(cluster, unit));
@@ -241,7 +241,7 @@ public final class StopGates {
         }
         return cluster.dataLoss()
                 .describeUnsupportedKey()
-                .map(reason -> fail(reason, InvalidValues.COMPARE_VERSIONS, CHECK_HEALTH));
+                .map(reason -> fail(reason, InvalidValueScanner.COMPARE_VERSIONS, CHECK_HEALTH));
     }
 
     /** An unstarted member can increase the quorum size without being able to vote. */

@@ -102,7 +102,7 @@ public final class DisruptionUnlocker {
         cluster.members().stream()
                 .flatMap(list -> list.members().stream())
                 .filter(member -> member.id().hex().equals(disruption.memberId()))
-                .forEach(member -> steps.addAll(MemberAdvice.absenceSteps(cluster, member)));
+                .forEach(member -> steps.addAll(MemberAdvice.unreachableMemberSteps(cluster, member)));
         return new Notice(notice.summary(), notice.details(), steps);
     }
 

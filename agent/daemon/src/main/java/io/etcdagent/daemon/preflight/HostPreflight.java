@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.discovery.ConfigFile;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.EtcdCommand;
@@ -209,7 +209,7 @@ public final class HostPreflight implements Preflight {
      * quorum alongside the new cluster.
      */
     private static List<PreflightFinding> checkNotRebuilt(ClusterView cluster) {
-        return OtherClusters.findSuccessor(cluster).stream()
+        return OtherClusterDetector.findSuccessor(cluster).stream()
                 .map(successor -> new PreflightFinding(
                         Kind.WRONG_DATA,
                         "This member's cluster has no quorum, and " + successor.describe()
@@ -217,7 +217,7 @@ public final class HostPreflight implements Preflight {
                         List.of(
                                 NextStep.manual(
                                         "To return to the old cluster, first stop etcd on the hosts of the new one"),
-                                new NextStep("To join the new one", OtherClusters.JOIN_COMMAND))))
+                                new NextStep("To join the new one", OtherClusterDetector.JOIN_COMMAND))))
                 .toList();
     }
 

@@ -160,10 +160,10 @@ public record Rollout(
 
     /**
      * Returns the public view, with the members in their planned order and the next steps restricted to those in
-     * {@link RolloutSteps}.
+     * {@link RolloutNextSteps}.
      */
     RolloutView view(Optional<MemberId> leader) {
-        return RolloutSteps.sanitize(
+        return RolloutNextSteps.sanitize(
                 view.toBuilder().members(sortMembers(view.members(), leader)).build());
     }
 
@@ -284,7 +284,7 @@ public record Rollout(
      * Throws if the rollout was paused again after the caller read it, because resuming would then also retry members
      * that failed later.
      */
-    void requirePausedSince(String since) throws RequestRefusedException {
+    void requireSamePause(String since) throws RequestRefusedException {
         RolloutPause pause = view.pause();
         if (pause != null && !pause.since().equals(since)) {
             Notice notice = Notice.of(title() + " was paused again at " + pause.since() + ".");

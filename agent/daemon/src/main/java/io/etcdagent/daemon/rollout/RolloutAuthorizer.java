@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.rollout;
 
-import static io.etcdagent.daemon.rollout.RolloutSteps.ABORT;
+import static io.etcdagent.daemon.rollout.RolloutNextSteps.ABORT;
 
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;

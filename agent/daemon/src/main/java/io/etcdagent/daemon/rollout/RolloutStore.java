@@ -37,7 +37,7 @@ public final class RolloutStore {
     @Json
     public record CurrentPointer(String id) {}
 
-    static final ValueFormat<Rollout> FORMAT = ValueFormat.strict(Rollout.class, RolloutRules::validate);
+    static final ValueFormat<Rollout> FORMAT = ValueFormat.strict(Rollout.class, RolloutValidator::validate);
 
     private static final ValueFormat<CurrentPointer> POINTER_FORMAT = ValueFormat.strict(
             CurrentPointer.class,

@@ -454,8 +454,8 @@ final class RolloutWorker {
         if (hookMayHaveRun && !succeeded) {
             Notice notice = Notice.of("The result of hook '" + hook + "' is unknown, because both " + label
                             + " and its agent were restarted.")
-                    .withNext(RolloutSteps.LIST_OPERATIONS)
-                    .withNext(RolloutSteps.HOOK_OUTPUT);
+                    .withNext(RolloutNextSteps.LIST_OPERATIONS)
+                    .withNext(RolloutNextSteps.HOOK_OUTPUT);
             report(rollout, localMember, RolloutMemberState.FAILED, notice);
         } else if (restart.isPresent() && hasFailedVerification()) {
             Notice notice =

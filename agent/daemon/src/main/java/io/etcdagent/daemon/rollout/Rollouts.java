@@ -159,7 +159,7 @@ public final class Rollouts implements AutoCloseable {
             for (int attempt = 0; attempt < MAX_WRITE_ATTEMPTS; attempt++) {
                 Rollout rollout = current(id);
                 if (pausedSince.isPresent()) {
-                    rollout.requirePausedSince(pausedSince.get());
+                    rollout.requireSamePause(pausedSince.get());
                 }
                 Rollout updated = rollout.transitionTo(target, requester, reason, time.timestamp());
                 if (updated.isRunning() && !rollout.isRunning()) {

@@ -78,7 +78,7 @@ final class StallDetector {
                         Rollout.label(member) + " did not start its step within " + STALL_TIMEOUT.toMinutes() + " min.")
                 .withDetail("Its agent (version " + agent.agentVersion() + ") is running on " + agent.host() + ".");
         return member.message().isEmpty()
-                ? notice.withNext(RolloutSteps.AGENT_LOG.on(agent.host()))
+                ? notice.withNext(RolloutNextSteps.AGENT_LOG.on(agent.host()))
                 : Rollout.withMemberDetails(notice, List.of(member));
     }
 
@@ -88,7 +88,7 @@ final class StallDetector {
                                 + rebootTimeout.toSeconds() + " s.")
                         .withDetail("Check the console of its host.")
                 : Notice.of(Rollout.label(member) + " has no running agent.")
-                        .withNext(RolloutSteps.START_AGENT.on(member.name()));
+                        .withNext(RolloutNextSteps.START_AGENT.on(member.name()));
     }
 
     /** Returns whether the member's host is rebooting or about to reboot. */

@@ -174,7 +174,7 @@ public final class UpgradeSteps {
         String label = Rollout.label(localMember);
         Notice notice = version.isPresent()
                 ? Notice.of(label + " runs etcd " + version.get() + " after its restart, not " + target + ".")
-                        .withNext(RolloutSteps.HOOK_OUTPUT)
+                        .withNext(RolloutNextSteps.HOOK_OUTPUT)
                 : Notice.of("Cannot determine which version " + label + " runs after its restart.")
                         .withNext(NextStep.diagnose());
         return Rollout.withState(localMember, RolloutMemberState.FAILED, notice, time.timestamp());

@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
 public final class WriteBehind {
 
     /** The chunk size. */
-    static final long STEP_BYTES = 16L << 20;
+    static final long CHUNK_BYTES = 16L << 20;
 
     private static final Duration SYNC_TIMEOUT = Duration.ofMinutes(10);
 
@@ -49,7 +49,7 @@ public final class WriteBehind {
         while (buffer.hasRemaining()) {
             unsyncedBytes += channel.write(buffer);
         }
-        if (unsyncedBytes >= STEP_BYTES) {
+        if (unsyncedBytes >= CHUNK_BYTES) {
             awaitSync();
             unsyncedBytes = 0;
             worker = time.start("sync", this::syncInBackground);

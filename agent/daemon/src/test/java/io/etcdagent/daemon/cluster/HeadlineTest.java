@@ -47,7 +47,7 @@ class HeadlineTest {
 
         assertTrue(view.isSplit());
         assertHeadline(
-                OtherClusters.findConflict(view, "etcd.service").orElseThrow().cause(), view);
+                OtherClusterDetector.findConflict(view, "etcd.service").orElseThrow().cause(), view);
     }
 
     @ParameterizedTest

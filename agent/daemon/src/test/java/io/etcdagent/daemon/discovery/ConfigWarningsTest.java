@@ -210,14 +210,14 @@ class ConfigWarningsTest {
     private static final CertificateInfo EXPIRED = authority("old", "2016-01-01", "2026-11-24");
     private static final CertificateInfo FUTURE = authority("next", "2026-11-26", "2036-01-01");
 
-    private static List<ConfigProblem> checkAuthorities(CertificateInfo... authorities) {
-        return ConfigWarnings.checkAuthorities(
+    private static List<ConfigProblem> checkCaCertificates(CertificateInfo... authorities) {
+        return ConfigWarnings.checkCaCertificates(
                 new CertificateFile(Path.of("/pki/ca.pem"), List.of(authorities), Optional.empty()), NOW);
     }
 
     @Test
     void checkAuthorities_oneValidCa_reportsNothing() {
-        assertEquals(List.of(), checkAuthorities(EXPIRED, VALID, FUTURE));
+        assertEquals(List.of(), checkCaCertificates(EXPIRED, VALID, FUTURE));
     }
 
     @Test
@@ -226,7 +226,7 @@ class ConfigWarningsTest {
                 true,
                 "CN=old is valid from 2016-01-01T00:00:00Z to 2026-11-24T00:00:00Z; CN=next is valid from"
                         + " 2026-11-26T00:00:00Z",
-                checkAuthorities(EXPIRED, FUTURE));
+                checkCaCertificates(EXPIRED, FUTURE));
     }
 
     @ParameterizedTest

@@ -33,7 +33,7 @@ class AlarmFloodIT {
             assertTrue(alarms.size() < FLOOD_SIZE, alarms::toString);
             assertTrue(alarms.containsAll(List.of(corrupt, new Alarm(new MemberId(1), "NOSPACE"))), alarms::toString);
             assertTrue(status.errors().size() < FLOOD_SIZE, status::toString);
-            assertFalse(status.isKnownAlarmFree());
+            assertFalse(status.confirmsNoAlarms());
         }
     }
 }

@@ -93,7 +93,7 @@ class ResponseParsingTest {
         if (!error.isEmpty()) {
             status.addErrors(error);
         }
-        assertEquals(alarmFree, MemberStatus.of(status.build()).isKnownAlarmFree());
+        assertEquals(alarmFree, MemberStatus.of(status.build()).confirmsNoAlarms());
     }
 
     @ParameterizedTest

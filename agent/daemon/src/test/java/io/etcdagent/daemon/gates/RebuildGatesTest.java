@@ -9,7 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.RebuildGates.Confirmation;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
@@ -216,7 +216,7 @@ class RebuildGatesTest {
         otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
 
         assertEquals(
-                OtherClusters.JOIN_COMMAND,
+                OtherClusterDetector.JOIN_COMMAND,
                 assertHardFailure(GateId.NO_QUORUM).next().get(0).command());
     }
 

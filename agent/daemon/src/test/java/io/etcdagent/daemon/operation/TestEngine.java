@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
@@ -115,7 +115,7 @@ public final class TestEngine {
         Keys keys = EngineFixture.KEYS;
         EtcdFailover client = new EtcdFailover(() -> List.of(localEtcd.connection()), TIMEOUT, System::nanoTime);
         GateCheck gates = new GateCheck(localEtcd, observer, coordination);
-        OtherClusters otherClusters = new OtherClusters(
+        OtherClusterDetector otherClusters = new OtherClusterDetector(
                 connections, List.of(), observer::observeCluster, members -> {}, observer::observe, time);
         MemberData memberData = new MemberData(dataDirectory, Path.of("/nonexistent"));
         RestoredData restoredData =

@@ -234,14 +234,14 @@ final class RolloutTest {
     @Test
     void requirePausedSince_pausedAgain_isRefused() throws Exception {
         Rollout paused = withMemberState(initial, M2, FAILED, 2).conclude("first");
-        paused.requirePausedSince("first");
+        paused.requireSamePause("first");
         Rollout resumed = paused.transitionTo(RolloutState.RUNNING, "uid 1", "", NOW);
-        resumed.requirePausedSince("first");
+        resumed.requireSamePause("first");
 
         Rollout pausedAgain = withMemberState(resumed, M2, FAILED, 3).conclude("second");
 
         RequestRefusedException exception =
-                assertThrows(RequestRefusedException.class, () -> pausedAgain.requirePausedSince("first"));
+                assertThrows(RequestRefusedException.class, () -> pausedAgain.requireSamePause("first"));
         assertEquals(
                 "Rolling restart r1 was paused again at second.",
                 exception.notice().summary());
@@ -293,7 +293,7 @@ final class RolloutTest {
 
     @Test
     void view_stepsOfAnotherAgent_keepTheirHostsAndConditions() {
-        NextStep start = RolloutSteps.START_AGENT.on("m1");
+        NextStep start = RolloutNextSteps.START_AGENT.on("m1");
         NextStep abort = new NextStep("To abort the rollout", "etcd-agentctl rollout abort").optional();
         Notice cause = Notice.of("Stalled.")
                 .withNext(List.of(start, abort, NextStep.run("df -h /data").on("m2")));

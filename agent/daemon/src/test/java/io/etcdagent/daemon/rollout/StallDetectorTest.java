@@ -62,7 +62,7 @@ final class StallDetectorTest {
         assertEquals(RolloutState.PAUSED, poll().view().state());
         assertEquals(
                 Notice.of("Rolling restart r1 was paused automatically: m1 (11) has no running agent.")
-                        .withNext(RolloutSteps.START_AGENT.on("m1")),
+                        .withNext(RolloutNextSteps.START_AGENT.on("m1")),
                 poll().view().notice());
     }
 
@@ -74,7 +74,7 @@ final class StallDetectorTest {
         assertEquals(
                 Notice.of("Rolling restart r1 was paused automatically: m1 (11) did not start its step within 3 min.")
                         .withDetail("Its agent (version 0.9) is running on host-11.")
-                        .withNext(RolloutSteps.AGENT_LOG.on("host-11")),
+                        .withNext(RolloutNextSteps.AGENT_LOG.on("host-11")),
                 poll().view().notice());
     }
 

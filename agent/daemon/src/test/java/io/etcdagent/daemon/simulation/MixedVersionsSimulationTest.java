@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.coordination.InvalidValues;
+import io.etcdagent.daemon.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.LeaseId;
@@ -231,7 +231,7 @@ class MixedVersionsSimulationTest {
                     RequestRefusedException.class,
                     () -> older.call(api -> api.rollbackAcceptor().accept("op", "test", false)));
             List<NextStep> steps = call(older, api -> api.health().health()).next();
-            assertTrue(steps.contains(InvalidValues.COMPARE_VERSIONS), steps::toString);
+            assertTrue(steps.contains(InvalidValueScanner.COMPARE_VERSIONS), steps::toString);
             assertEquals(NextStep.Condition.OTHER, steps.get(steps.size() - 1).condition(), "the removal is optional");
             cluster.install(older, KEYS.highWaterMarks());
             assertTrue(passesGates(older));

@@ -421,7 +421,7 @@ class SafetyRulesTest {
             new Rule(
                     "a second cluster makes the verdict unhealthy",
                     Simulation.UNNOTICED_LAG,
-                    new Mutation("cluster/OtherClusters", "view.withOtherClusters(search(view, urls))", "view")),
+                    new Mutation("cluster/OtherClusterDetector", "view.withOtherClusters(search(view, urls))", "view")),
 
             // Members in unusual states.
             new Rule(

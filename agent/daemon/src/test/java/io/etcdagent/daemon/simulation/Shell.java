@@ -153,7 +153,7 @@ final class Shell {
         causes.forEach(gate -> steps.addAll(gate.next()));
         steps.addAll(notice.next());
         if (outcome == Outcome.REFUSED && !causes.isEmpty()) {
-            RetrySteps.find(line, gates).ifPresent(steps::add);
+            RetryNextSteps.find(line, gates).ifPresent(steps::add);
         }
         String summary = notice.summary() + " " + String.join(" ", notice.details())
                 + causes.stream()
@@ -234,7 +234,7 @@ final class Shell {
                     && result.state() == OperationState.SUCCEEDED) {
                 return Output.succeeded(
                         result.message(),
-                        RetrySteps.find(line.replace(" --dry-run", ""), result.gates()).stream()
+                        RetryNextSteps.find(line.replace(" --dry-run", ""), result.gates()).stream()
                                 .toList());
             }
             return format(line, result);

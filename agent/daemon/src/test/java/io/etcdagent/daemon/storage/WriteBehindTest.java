@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(value = 30, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class WriteBehindTest {
 
-    private static final int STEP_BYTES = (int) WriteBehind.STEP_BYTES;
+    private static final int CHUNK_BYTES = (int) WriteBehind.CHUNK_BYTES;
 
     private static WriteBehind writer(WriteBehind.Sync sync) {
         return new WriteBehind(Channels.newChannel(OutputStream.nullOutputStream()), sync, new SystemTime());
@@ -31,8 +31,8 @@ class WriteBehindTest {
             syncs.incrementAndGet();
         });
 
-        writer.write(ByteBuffer.allocate(STEP_BYTES));
-        writer.write(ByteBuffer.allocate(STEP_BYTES - 1));
+        writer.write(ByteBuffer.allocate(CHUNK_BYTES));
+        writer.write(ByteBuffer.allocate(CHUNK_BYTES - 1));
         disk.release(3);
         writer.write(ByteBuffer.allocate(1));
         writer.finish();
@@ -49,7 +49,7 @@ class WriteBehindTest {
             }
         });
 
-        writer.write(ByteBuffer.allocate(STEP_BYTES));
+        writer.write(ByteBuffer.allocate(CHUNK_BYTES));
 
         assertThrows(IOException.class, writer::finish);
     }

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
@@ -61,7 +61,7 @@ public final class JoinProcedure implements ResumableProcedure {
             StagingEtcd stagingEtcd,
             PeerCheck peerCheck,
             Preflight preflight,
-            OtherClusters otherClusters,
+            OtherClusterDetector otherClusters,
             Consumer<Optional<PersistedMembers>> switchCluster,
             Function<ClusterView, DisruptionRecord> recordOf,
             Keys keys,

@@ -5,7 +5,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
@@ -85,7 +85,7 @@ public final class RebuildCheck {
     private final ClusterObserver observer;
     private final EtcdConnections connections;
     private final RestoredData restoredData;
-    private final OtherClusters otherClusters;
+    private final OtherClusterDetector otherClusters;
     private final Function<ClusterId, HighWaterMark> highWaterLookup;
     private final String probeKey;
 
@@ -94,7 +94,7 @@ public final class RebuildCheck {
             ClusterObserver observer,
             EtcdConnections connections,
             RestoredData restoredData,
-            OtherClusters otherClusters,
+            OtherClusterDetector otherClusters,
             Function<ClusterId, HighWaterMark> highWaterLookup,
             String probeKey) {
         this.localEtcd = localEtcd;
@@ -163,7 +163,7 @@ public final class RebuildCheck {
                         observation,
                         conflictingClusters.isEmpty()
                                 ? Optional.empty()
-                                : Optional.of(OtherClusters.describe(conflictingClusters)),
+                                : Optional.of(OtherClusterDetector.describe(conflictingClusters)),
                         peers,
                         new LocalState(localState.aliveVoter(), toOptionalRevision(localRevision)),
                         source,

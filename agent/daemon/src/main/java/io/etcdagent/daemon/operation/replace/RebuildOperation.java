@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.VersionedJson;
@@ -55,7 +55,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The restart lock and the disruption record need a quorum, so this operation uses neither. Nothing prevents a
  * second rebuild on an unreachable node, or the return of the old quorum. The new cluster therefore gets a new ID, so
- * that members of different clusters never accept each other's data, and {@link OtherClusters} reports such a split on
+ * that members of different clusters never accept each other's data, and {@link OtherClusterDetector} reports such a split on
  * every node.
  *
  * <p>The point of no return is the creation of the start inhibitor in {@link Phase#MOVE_ASIDE}. The gates are checked
@@ -79,7 +79,7 @@ final class RebuildOperation extends Operation {
     private final ReplacementProcedure procedure;
     private final RebuildCheck check;
     private final RestoredData restoredData;
-    private final OtherClusters otherClusters;
+    private final OtherClusterDetector otherClusters;
     private final String rebuildKey;
 
     /** The parameters of the request. A resumed rebuild reads them from its manifest instead. */
@@ -100,7 +100,7 @@ final class RebuildOperation extends Operation {
             ReplacementProcedure procedure,
             RebuildCheck check,
             RestoredData restoredData,
-            OtherClusters otherClusters,
+            OtherClusterDetector otherClusters,
             String rebuildKey) {
         super(run);
         this.localEtcd = localEtcd;
@@ -334,12 +334,12 @@ final class RebuildOperation extends Operation {
                             .withDetails(details)
                             .withDetail("Keep the lost hosts powered off, or disable etcd on them,"
                                     + " so that the old cluster cannot regain its quorum.")
-                            .withNext(NextStep.run(OtherClusters.JOIN_COMMAND).on(NextStep.Scope.OTHER_HOSTS)));
+                            .withNext(NextStep.run(OtherClusterDetector.JOIN_COMMAND).on(NextStep.Scope.OTHER_HOSTS)));
         }
         return OperationResult.of(
                 OperationState.FAILED,
                 Notice.of(summary + ", but another cluster is running.")
-                        .withDetail("Clients may also write to " + OtherClusters.describe(conflictingClusters)
+                        .withDetail("Clients may also write to " + OtherClusterDetector.describe(conflictingClusters)
                                 + ". Decide which cluster to keep.")
                         .withDetails(details)
                         .withNext("To see how to discard one of them", "etcd-agentctl health"));

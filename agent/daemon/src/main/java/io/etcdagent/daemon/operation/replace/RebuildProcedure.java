@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWaterMark;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
@@ -36,7 +36,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
 
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(5);
 
-    private final OtherClusters otherClusters;
+    private final OtherClusterDetector otherClusters;
     private final RebuildCheck check;
     private final String rebuildKey;
 
@@ -53,7 +53,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
             Coordination coordination,
             MemberLifecycle lifecycle,
             RestoredData restoredData,
-            OtherClusters otherClusters,
+            OtherClusterDetector otherClusters,
             Supplier<Optional<LocalNode>> configuredNode,
             Function<ClusterId, HighWaterMark> highWaterMark,
             Keys keys) {

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.data.SnapshotException;
@@ -69,7 +69,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
     private final SafeStop stop;
     private final MemberReplacement replacement;
     private final MemberData memberData;
-    private final OtherClusters otherClusters;
+    private final OtherClusterDetector otherClusters;
     private final RebuildDetector rebuildDetector;
 
     /**
@@ -89,7 +89,7 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             EtcdFailover etcd,
             MemberData memberData,
             StagingEtcd stagingEtcd,
-            OtherClusters otherClusters,
+            OtherClusterDetector otherClusters,
             RebuildDetector rebuildDetector) {
         super(run);
         this.localEtcd = localEtcd;

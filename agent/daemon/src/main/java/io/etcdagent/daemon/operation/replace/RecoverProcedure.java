@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.MemberCache.PersistedMembers;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
@@ -45,7 +45,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
     private final EtcdFailover etcd;
     private final MemberData memberData;
     private final StagingEtcd stagingEtcd;
-    private final OtherClusters otherClusters;
+    private final OtherClusterDetector otherClusters;
     private final RebuildDetector rebuildDetector;
 
     /**
@@ -65,7 +65,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
             MemberData memberData,
             StagingEtcd stagingEtcd,
             RestoredData restoredData,
-            OtherClusters otherClusters,
+            OtherClusterDetector otherClusters,
             Supplier<Optional<LocalNode>> configuredNode,
             Keys keys) {
         super(localEtcd, coordination, lifecycle, restoredData, configuredNode);

@@ -4,10 +4,10 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.Liveness;
-import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.RollbackDetector.Acceptance;
-import io.etcdagent.daemon.coordination.InvalidValues;
+import io.etcdagent.daemon.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
@@ -43,7 +43,7 @@ public record RollbackAcceptance(
         ClusterObserver observer,
         EtcdConnections connections,
         Time time,
-        OtherClusters otherClusters,
+        OtherClusterDetector otherClusters,
         RollbackDetector detector,
         RolloutAborter rollouts) {
 
@@ -115,7 +115,7 @@ public record RollbackAcceptance(
     static MemberList selectRestoredCluster(ClusterView cluster, boolean force, String unit)
             throws RequestRefusedException {
         Optional<OtherCluster> replacement = cluster.replacementCluster();
-        Optional<OtherClusters.Conflict> conflict = OtherClusters.findConflict(cluster, unit);
+        Optional<OtherClusterDetector.Conflict> conflict = OtherClusterDetector.findConflict(cluster, unit);
         if (replacement.isEmpty() && conflict.isPresent()) {
             throw new RequestRefusedException(
                     RequestRefusedException.Reason.CONFLICT,
@@ -132,7 +132,7 @@ public record RollbackAcceptance(
             if (unsupported.isPresent()) {
                 throw new RequestRefusedException(
                         RequestRefusedException.Reason.CONFLICT,
-                        Notice.of(unsupported.get()).withNext(InvalidValues.COMPARE_VERSIONS));
+                        Notice.of(unsupported.get()).withNext(InvalidValueScanner.COMPARE_VERSIONS));
             }
             return cluster.members().orElseThrow();
         }

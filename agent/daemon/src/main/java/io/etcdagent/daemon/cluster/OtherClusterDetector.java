@@ -48,9 +48,9 @@ import org.slf4j.LoggerFactory;
  * <p>The addresses are scanned on a dedicated thread, because the requests may time out. Each health check then
  * verifies the results of that scan and any unexpected responses from members' endpoints.
  */
-public final class OtherClusters implements AutoCloseable {
+public final class OtherClusterDetector implements AutoCloseable {
 
-    private static final Logger log = LoggerFactory.getLogger(OtherClusters.class);
+    private static final Logger log = LoggerFactory.getLogger(OtherClusterDetector.class);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration SCAN_INTERVAL = Duration.ofSeconds(5);
 
@@ -95,7 +95,7 @@ public final class OtherClusters implements AutoCloseable {
      * @param switchCluster switches the agent to another cluster, and blocks until that cluster has been checked
      * @param observer runs a new health check
      */
-    public OtherClusters(
+    public OtherClusterDetector(
             EtcdConnections connections,
             List<URI> peers,
             Supplier<ClusterView> cluster,

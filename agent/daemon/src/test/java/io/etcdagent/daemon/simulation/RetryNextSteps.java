@@ -10,9 +10,9 @@ import java.util.List;
 import java.util.Optional;
 
 /** Builds the retry command that etcd-agentctl prints after a refusal, by appending the gates' retry options. */
-public final class RetrySteps {
+public final class RetryNextSteps {
 
-    private RetrySteps() {}
+    private RetryNextSteps() {}
 
     /** Returns the retry, or empty if a failed gate offers no option. */
     public static Optional<NextStep> find(String line, List<GateView> gates) {

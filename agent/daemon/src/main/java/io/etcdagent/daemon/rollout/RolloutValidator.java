@@ -18,14 +18,14 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Validates a stored rollout as strictly as the request that starts one. Messages and log lines are only displayed, and
- * are escaped on output. {@link RolloutSteps} restricts the suggested commands.
+ * are escaped on output. {@link RolloutNextSteps} restricts the suggested commands.
  */
-final class RolloutRules {
+final class RolloutValidator {
 
     /** Lower than the general line limit, because the requester is embedded in the disruption record of each step. */
     private static final int MAX_REQUESTER_LENGTH = FieldRules.MAX_LINE_LENGTH - 200;
 
-    private RolloutRules() {}
+    private RolloutValidator() {}
 
     static void validate(Rollout rollout, String name) throws InvalidFieldException {
         RolloutView view = rollout.view();

@@ -14,7 +14,7 @@ import java.util.Objects;
  * Any other step is replaced with {@code etcd-agentctl diagnose}, so that the advice comes from the agent on the target
  * host.
  */
-final class RolloutSteps {
+final class RolloutNextSteps {
     static final NextStep ABORT = new NextStep("To abort the rollout", "etcd-agentctl rollout abort");
     static final NextStep START_AGENT = new NextStep("To start the agent", "systemctl start etcd-agent");
     static final NextStep AGENT_LOG = new NextStep("To read the agent's log", "journalctl -u etcd-agent");
@@ -23,13 +23,13 @@ final class RolloutSteps {
 
     private static final List<NextStep> ALLOWED = List.of(ABORT, START_AGENT, AGENT_LOG, LIST_OPERATIONS, HOOK_OUTPUT);
 
-    private RolloutSteps() {}
+    private RolloutNextSteps() {}
 
     /** Returns a copy of a stored rollout that suggests only the allowed steps. */
     static RolloutView sanitize(RolloutView stored) {
         RolloutView.Builder view = stored.toBuilder()
                 .gates(sanitizeGates(stored.gates()))
-                .members(stored.members().stream().map(RolloutSteps::sanitize).toList());
+                .members(stored.members().stream().map(RolloutNextSteps::sanitize).toList());
         Notice notice = stored.notice();
         return (notice == null ? view : view.notice(sanitize(notice))).build();
     }
@@ -70,7 +70,7 @@ final class RolloutSteps {
     }
 
     private static List<NextStep> sanitizeSteps(List<NextStep> steps) {
-        return steps.stream().map(RolloutSteps::sanitize).distinct().toList();
+        return steps.stream().map(RolloutNextSteps::sanitize).distinct().toList();
     }
 
     private static NextStep sanitize(NextStep stored) {

@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
  * Finds the invalid values under the agents' prefix, including those that are only read on demand. A key is checked
  * again whenever it changes.
  */
-public final class InvalidValues {
+public final class InvalidValueScanner {
 
     /** Reads an entry in the same way as the component that uses it. */
     @FunctionalInterface
@@ -90,7 +90,7 @@ public final class InvalidValues {
     public static final NextStep COMPARE_VERSIONS =
             new NextStep("Upgrade this agent if another one is newer. To list their versions", "etcd-agentctl agents");
 
-    private static final Logger log = LoggerFactory.getLogger(InvalidValues.class);
+    private static final Logger log = LoggerFactory.getLogger(InvalidValueScanner.class);
 
     /** Invalid keys beyond this limit are reported after the first ones have been removed. */
     private static final int MAX_FINDINGS_PER_SECTION = 10;
@@ -103,7 +103,7 @@ public final class InvalidValues {
     private final Map<String, List<Finding>> findings = new ConcurrentSkipListMap<>();
 
     /** Creates an instance that is notified of changes by the watch of {@code sharedState}. */
-    public InvalidValues(
+    public InvalidValueScanner(
             EtcdFailover etcd, SharedState sharedState, Keys keys, List<Section> sections, Duration callTimeout) {
         this.etcd = etcd;
         this.keys = keys;

@@ -23,7 +23,7 @@ import java.util.Optional;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
-class OtherClustersTest {
+class OtherClusterDetectorTest {
 
     private static final URI M2_URL =
             ClusterFixture.member(2, "m2", false).clientUrls().get(0);
@@ -32,7 +32,7 @@ class OtherClustersTest {
     private final List<MemberList> switchedClusters = new ArrayList<>();
 
     /** Simulates a cluster without a quorum, while another cluster with the given member name is live at m2's URL. */
-    private OtherClusters withOtherClusterAtM2(String name) {
+    private OtherClusterDetector withOtherClusterAtM2(String name) {
         MemberList other = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(2, name, false)));
         EtcdConnections connections = new EtcdConnections() {
             @Override
@@ -53,7 +53,7 @@ class OtherClustersTest {
         };
         ClusterFixture fixture =
                 ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(1));
-        return new OtherClusters(
+        return new OtherClusterDetector(
                 connections,
                 List.of(),
                 fixture::cluster,
@@ -64,7 +64,7 @@ class OtherClustersTest {
 
     @Test
     void switchToRebuiltCluster_rebuiltCluster_switches() {
-        OtherClusters otherClusters = withOtherClusterAtM2("m2");
+        OtherClusterDetector otherClusters = withOtherClusterAtM2("m2");
         MemberList rebuilt = otherClusters.findRebuiltCluster().orElseThrow();
         assertEquals(new ClusterId(0x1f), rebuilt.clusterId());
         assertEquals(List.of(), switchedClusters);
@@ -109,7 +109,7 @@ class OtherClustersTest {
         ClusterFixture fixture = ClusterFixture.of(3);
         MemberList fullList = fixture.cluster().members().orElseThrow();
         MemberList fork = ClusterFixture.of(1).cluster().members().orElseThrow();
-        OtherClusters otherClusters =
+        OtherClusterDetector otherClusters =
                 withMemberLists(fixture, url -> url.equals(Observations.endpoint(1)) ? fork : fullList);
         otherClusters.scan();
 
@@ -123,7 +123,7 @@ class OtherClustersTest {
     void scan_unrelatedClusterOnRemovedHost_isIgnored() {
         ClusterFixture fixture = ClusterFixture.of(3);
         MemberList unrelated = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "x", false)));
-        OtherClusters otherClusters = withMemberLists(fixture, url -> unrelated);
+        OtherClusterDetector otherClusters = withMemberLists(fixture, url -> unrelated);
         otherClusters.scan();
 
         fixture.removed(2);
@@ -135,17 +135,17 @@ class OtherClustersTest {
     void findSuccessor_liveClusterOfFormerMembers_isFoundOnlyWithoutQuorum() {
         ClusterFixture fixture = ClusterFixture.of(3);
         MemberList other = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(2, "m2", false)));
-        OtherClusters otherClusters = withMemberLists(fixture, url -> other);
+        OtherClusterDetector otherClusters = withMemberLists(fixture, url -> other);
         otherClusters.scan();
         fixture.removed(2).removed(3);
         otherClusters.scan();
-        assertEquals(Optional.empty(), OtherClusters.findSuccessor(otherClusters.annotate(fixture.cluster())));
+        assertEquals(Optional.empty(), OtherClusterDetector.findSuccessor(otherClusters.annotate(fixture.cluster())));
 
         fixture.unreachable(1).listAge(Duration.ofMinutes(1));
 
         assertEquals(
                 Optional.of(other),
-                OtherClusters.findSuccessor(otherClusters.annotate(fixture.cluster()))
+                OtherClusterDetector.findSuccessor(otherClusters.annotate(fixture.cluster()))
                         .map(OtherCluster::members));
     }
 
@@ -154,13 +154,13 @@ class OtherClustersTest {
         ClusterFixture fixture =
                 ClusterFixture.of(3).unreachable(1).unreachable(2).unreachable(3);
         MemberList stray = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "default", false)));
-        OtherClusters otherClusters = withMemberLists(fixture, url -> stray);
+        OtherClusterDetector otherClusters = withMemberLists(fixture, url -> stray);
         otherClusters.scan();
 
         ClusterView view = otherClusters.annotate(fixture.cluster());
 
         assertFalse(view.otherClusters().isEmpty());
-        assertEquals(Optional.empty(), OtherClusters.findSuccessor(view));
+        assertEquals(Optional.empty(), OtherClusterDetector.findSuccessor(view));
     }
 
     @Test
@@ -174,7 +174,7 @@ class OtherClustersTest {
     }
 
     /** Simulates endpoints that all have a quorum and return the given member lists. */
-    private OtherClusters withMemberLists(ClusterFixture fixture, Function<URI, MemberList> lists) {
+    private OtherClusterDetector withMemberLists(ClusterFixture fixture, Function<URI, MemberList> lists) {
         EtcdConnections connections = new EtcdConnections() {
             @Override
             public EtcdConnection get(URI endpoint) {
@@ -189,7 +189,7 @@ class OtherClustersTest {
             @Override
             public void close() {}
         };
-        return new OtherClusters(
+        return new OtherClusterDetector(
                 connections,
                 List.of(),
                 fixture::cluster,
