@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
-import io.etcdagent.daemon.simulation.SimulatedOperator.DeadEndException;
+import io.etcdagent.daemon.simulation.SimulatedOperator.RepairFailedException;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
@@ -74,7 +74,7 @@ class AdviceSimulationTest {
         }
 
         /** Powers off host2 and host3, rebuilds the cluster on host1, and then restarts the old cluster. */
-        private void split() throws DeadEndException {
+        private void split() throws RepairFailedException {
             lose(host2, host3);
             repair();
             restoreOldCluster();
@@ -92,7 +92,7 @@ class AdviceSimulationTest {
 
         /** Stops the rebuilt cluster, so that host1 has to join the old one. */
         private void discardRebuiltCluster() {
-            host1.unit().stopByHand();
+            host1.unit().stopManually();
             fixture.settle();
         }
 
@@ -125,7 +125,7 @@ class AdviceSimulationTest {
         }
 
         private void wipe(SimulatedHost host) {
-            host.unit().stopByHand();
+            host.unit().stopManually();
             fixture.scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
             host.wipeData();
         }
@@ -146,7 +146,7 @@ class AdviceSimulationTest {
             }
         }
 
-        private void repair() throws DeadEndException {
+        private void repair() throws RepairFailedException {
             new SimulatedOperator(fixture.scheduler, inventory, shell).repair();
             assertEquals(1, fixture.etcd.servingClusters().size());
         }
@@ -315,7 +315,7 @@ class AdviceSimulationTest {
     void agentKeepsStartingSurvivorOfRollback() {
         assertRepaired(3, cluster -> {
             cluster.rollBackMajority();
-            cluster.host3.unit().stopByHand();
+            cluster.host3.unit().stopManually();
             cluster.write(cluster.host1, 2 * LOST_WRITES);
             cluster.fixture.settle();
             cluster.run(cluster.host3, "start", Outcome.UNKNOWN);
@@ -336,7 +336,7 @@ class AdviceSimulationTest {
             spare.unit().kill(Duration.ofHours(1));
             spare.wipeData();
             if (isStartedAgain) {
-                spare.unit().startByHand();
+                spare.unit().startManually();
             }
             cluster.assertFailsSoon(spare);
         });
@@ -352,7 +352,7 @@ class AdviceSimulationTest {
             assertTrue(cluster.fixture.awaitPhase(cluster.host1, Phase.VERIFY));
             cluster.host1.unit().kill(Duration.ofHours(1));
             cluster.host1.wipeData();
-            cluster.host1.unit().startByHand();
+            cluster.host1.unit().startManually();
             cluster.assertFailsSoon(cluster.host1);
         });
     }
@@ -402,11 +402,11 @@ class AdviceSimulationTest {
     @Test
     void staleMemberIsStartedWithForceNewCluster() {
         assertRepaired(3, cluster -> {
-            cluster.host1.unit().stopByHand();
+            cluster.host1.unit().stopManually();
             cluster.fixture.settle();
             cluster.write(cluster.host2, 5);
             cluster.host1.setForceNewCluster();
-            cluster.host1.unit().startByHand();
+            cluster.host1.unit().startManually();
             cluster.fixture.settle();
             cluster.host1.repairSettings();
             // The commit index of the fork no longer shows that it lacks writes.

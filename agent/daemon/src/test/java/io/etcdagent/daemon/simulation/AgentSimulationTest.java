@@ -68,7 +68,7 @@ class AgentSimulationTest {
             scheduler.addInvariant("no member is left down", this::isEveryStartGuaranteed);
             scheduler.addInvariant(
                     "no agent starts etcd despite a blocking preflight finding",
-                    () -> hosts.stream().noneMatch(host -> host.unit().wasStartedHarmfully()));
+                    () -> hosts.stream().noneMatch(host -> host.unit().wasStartedUnsafely()));
             for (SimulatedHost host : SimulatedHost.createCluster(scheduler, etcd, HOSTS)) {
                 // Freeze at the most dangerous points, for longer than a health check or a lease is valid.
                 host.unit().beforeTimerCheck(() -> maybeFreeze(host, MAX_CHECK_AGE, Duration.ofSeconds(25)));
@@ -81,7 +81,7 @@ class AgentSimulationTest {
                     if (checkpoint.kind() == OperationKind.RESTART
                             && checkpoint.hook() == null
                             && host.unit().isAwaitingStartRequest()
-                            && !host.hadHarmfulStart()) {
+                            && !host.hasUnsafeSettings()) {
                         throw new IllegalStateException("checkpoint written between stop and start");
                     }
                 });

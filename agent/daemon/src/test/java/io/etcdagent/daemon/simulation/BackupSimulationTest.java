@@ -331,7 +331,7 @@ class BackupSimulationTest {
             Cluster cluster = new Cluster(scheduler);
             String leader = cluster.etcd.leader().orElseThrow();
             Host follower = cluster.hosts.get(leader.equals(HOSTS.get(0)) ? 1 : 0);
-            follower.host.unit().stopByHand();
+            follower.host.unit().stopManually();
 
             scheduler.sleep(INTERVAL.multipliedBy(7), "one follower is down");
 
@@ -345,12 +345,12 @@ class BackupSimulationTest {
             Cluster cluster = new Cluster(scheduler);
             cluster.awaitBackupStarted();
             cluster.awaitBackupCount(1);
-            cluster.hosts.get(0).host.unit().stopByHand();
-            cluster.hosts.get(1).host.unit().stopByHand();
+            cluster.hosts.get(0).host.unit().stopManually();
+            cluster.hosts.get(1).host.unit().stopManually();
             scheduler.sleep(INTERVAL.multipliedBy(3), "no quorum");
             assertEquals(1, cluster.completedBackups.size());
 
-            cluster.hosts.forEach(host -> host.host.unit().startByHand());
+            cluster.hosts.forEach(host -> host.host.unit().startManually());
             cluster.awaitBackupCount(2);
         });
     }

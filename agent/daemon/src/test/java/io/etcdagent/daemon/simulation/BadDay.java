@@ -3,7 +3,7 @@ package io.etcdagent.daemon.simulation;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.simulation.SimulatedDisk.Area;
-import io.etcdagent.daemon.simulation.SimulatedOperator.DeadEndException;
+import io.etcdagent.daemon.simulation.SimulatedOperator.RepairFailedException;
 import io.etcdagent.daemon.simulation.SimulatedUnit.RestartPolicy;
 import io.etcdagent.daemon.simulation.Statistics.Outcome;
 import io.etcdagent.protocol.GuardRequest.Job;
@@ -145,7 +145,7 @@ final class BadDay {
                 default -> inject(pick(faults));
             }
             runForRandomTime();
-            invariants.checkHeadlines(shell);
+            invariants.checkHealthVerdicts(shell);
         }
         endFaults();
         repair();
@@ -359,7 +359,7 @@ final class BadDay {
             statistics.record(OperationKind.GUARD.wireName(), Outcome.REFUSED);
             return;
         }
-        invariants.onFault(job == Job.REBOOT ? Fault.POWER_CUT : Fault.STOPPED_BY_HAND, host);
+        invariants.onFault(job == Job.REBOOT ? Fault.POWER_CUT : Fault.MANUAL_STOP, host);
         if (host.checkpoints()
                 .storedCheckpoint()
                 .filter(checkpoint -> checkpoint.kind() == OperationKind.GUARD && checkpoint.phase() == Phase.HOOK)
@@ -398,7 +398,7 @@ final class BadDay {
         terminals.start("concurrent", () -> {
             try {
                 new SimulatedOperator(scheduler, inventory, shell).repair();
-            } catch (DeadEndException e) {
+            } catch (RepairFailedException e) {
                 scheduler.record("the concurrent repair failed");
             }
         });
@@ -438,7 +438,7 @@ final class BadDay {
             case SYSTEMCTL_FAILURE -> host.unit().failNextCalls(1 + random.nextInt(3));
             case DATA_DELETED -> host.wipeData();
             case DATA_WIPED -> {
-                host.unit().stopByHand();
+                host.unit().stopManually();
                 scheduler.waitUntil(() -> !host.unit().isStopping(), Duration.ofMinutes(1), "await stop");
                 invariants.onFault(fault, host);
                 host.wipeData();
@@ -478,8 +478,8 @@ final class BadDay {
             case FORCE_NEW_CLUSTER -> host.setForceNewCluster();
             case WRONG_VERSION -> host.installVersion(INCOMPATIBLE_VERSION);
             case NOSPACE -> clients.exceedQuota();
-            case STOPPED_BY_HAND -> host.unit().stopByHand();
-            case STARTED_BY_HAND -> host.unit().startByHand();
+            case MANUAL_STOP -> host.unit().stopManually();
+            case MANUAL_START -> host.unit().startManually();
         }
     }
 
@@ -526,10 +526,10 @@ final class BadDay {
                 statistics.record("a host returns after the repair");
                 endFaults();
                 scheduler.sleep(Duration.ofSeconds(15), "let the hosts start");
-                invariants.checkHeadlines(shell);
+                invariants.checkHealthVerdicts(shell);
                 operator.repair();
             }
-        } catch (DeadEndException e) {
+        } catch (RepairFailedException e) {
             throw invariants.violation("the repair failed: " + e.getMessage());
         }
         invariants.checkRepaired(operator.transcript());

@@ -131,7 +131,7 @@ final class BadDayInvariants {
                 dataDestroyed = true;
                 onTampering(host);
             }
-            case FORCE_NEW_CLUSTER, WRONG_VERSION, STOPPED_BY_HAND -> onTampering(host);
+            case FORCE_NEW_CLUSTER, WRONG_VERSION, MANUAL_STOP -> onTampering(host);
             case PARTITION, ISOLATION, PACKET_LOSS, CANNOT_AUTHENTICATE -> networkFaulty = true;
             default -> {}
         }
@@ -190,7 +190,7 @@ final class BadDayInvariants {
         if (node.startCount() != state.lastStartCount) {
             state.lastStartCount = node.startCount();
             if (node.startCount() != state.agentStartCount && isStartHarmful(host)) {
-                note("systemd starts etcd harmfully on " + host.name());
+                note("systemd performs an unsafe start of etcd on " + host.name());
                 historyBroken = true;
             }
         }
@@ -399,7 +399,7 @@ final class BadDayInvariants {
     // Reports
 
     /** Checks that during a split brain, no host that has the addresses of both clusters reports a healthy state. */
-    void checkHeadlines(Shell shell) {
+    void checkHealthVerdicts(Shell shell) {
         if (servingLeaders.size() < 2 || networkFaulty) {
             return;
         }

@@ -91,11 +91,11 @@ class DefragmentWindowSimulationTest {
         Scheduler.runMany(1, scheduler -> {
             RepairFixture fixture = cluster(scheduler, MIB, 300 * MIB);
             SimulatedUnit unit = fixture.pick(fixture.hosts).unit();
-            unit.stopByHand();
+            unit.stopManually();
             sleepUntilMinute(scheduler, 5);
             assertEquals(List.of(), rollouts(fixture));
 
-            unit.startByHand();
+            unit.startManually();
             fixture.await("all members are defragmented", () -> fragmentedMembers(fixture) == 0);
         });
     }

@@ -35,8 +35,8 @@ enum Fault {
     FORCE_NEW_CLUSTER(2),
     WRONG_VERSION(1),
     NOSPACE(2),
-    STOPPED_BY_HAND(2),
-    STARTED_BY_HAND(2);
+    MANUAL_STOP(2),
+    MANUAL_START(2);
 
     private final int weight;
 

@@ -129,7 +129,7 @@ class ForgedMarksSimulationTest {
     void diagnose_claimBeyondCluster_doesNotRecommendRecovery(long term, long index, boolean statesRollback) {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
-            cluster.victim.unit().stopByHand();
+            cluster.victim.unit().stopManually();
             cluster.settle();
             Mark mark = new Mark(term, index, "");
             cluster.forgeRecord(

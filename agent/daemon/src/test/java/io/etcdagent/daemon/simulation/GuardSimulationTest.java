@@ -259,7 +259,7 @@ class GuardSimulationTest {
                                 .host());
             }
             if (scheduler.random().nextBoolean()) {
-                cluster.host.unit().startByHand();
+                cluster.host.unit().startManually();
             } else {
                 cluster.host.submit(OperationKind.START);
             }
@@ -293,14 +293,14 @@ class GuardSimulationTest {
             Cluster cluster = new Cluster(scheduler, 3);
             cluster.host.submit(OperationKind.REBOOT_LOCK);
             cluster.settle();
-            cluster.peer.unit().stopByHand();
+            cluster.peer.unit().stopManually();
             cluster.settle();
 
             SimulatedGuard job = cluster.submit(cluster.host, Job.REBOOT);
             cluster.settle();
             assertEquals(State.WAITING, job.state());
 
-            cluster.peer.unit().startByHand();
+            cluster.peer.unit().startManually();
             assertEquals(State.PROCEEDED, job.awaitEnd());
             cluster.assertConverges();
         });
@@ -311,10 +311,10 @@ class GuardSimulationTest {
     void restart_memberHasJustRecovered_isNotExempt() {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 5);
-            cluster.peer.unit().stopByHand();
-            cluster.host.unit().stopByHand();
+            cluster.peer.unit().stopManually();
+            cluster.host.unit().stopManually();
             cluster.settle();
-            cluster.host.unit().startByHand();
+            cluster.host.unit().startManually();
             scheduler.waitUntil(() -> !cluster.isDown(cluster.host), CONVERGENCE_TIMEOUT, "await the start");
 
             assertEquals(Decision.WAIT, SimulatedGuard.ask(cluster.host, new GuardRequest(Job.RESTART, false)));
@@ -348,7 +348,7 @@ class GuardSimulationTest {
             cluster.settle();
             cluster.assertExempt(cluster.host);
 
-            cluster.hosts.get(2).unit().stopByHand();
+            cluster.hosts.get(2).unit().stopManually();
             cluster.settle();
             cluster.assertExempt(cluster.peer);
         });

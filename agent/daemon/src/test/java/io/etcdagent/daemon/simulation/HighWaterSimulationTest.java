@@ -60,7 +60,7 @@ class HighWaterSimulationTest {
         Scheduler.runMany(4, scheduler -> {
             RepairFixture fixture = newIdleCluster(scheduler);
             SimulatedHost host = fixture.hosts.get(0);
-            host.unit().stopByHand();
+            host.unit().stopManually();
             scheduler.sleep(scheduler.randomDuration(Duration.ofMinutes(1), Duration.ofMinutes(3)), "degraded");
 
             long index = commit(fixture, fixture.hosts.get(1), 10);

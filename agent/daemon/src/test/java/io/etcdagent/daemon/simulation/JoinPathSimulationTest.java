@@ -86,7 +86,7 @@ class JoinPathSimulationTest {
             for (SimulatedHost target : targets) {
                 // Before the operation starts, nothing prevents etcd from bootstrapping a cluster.
                 target.unit().setEnabled(false);
-                target.unit().stopByHand();
+                target.unit().stopManually();
                 if (setup != Setup.STOPPED) {
                     target.wipeData();
                 }
@@ -239,7 +239,7 @@ class JoinPathSimulationTest {
             // After the first phase, the agent must block an unsafe start of the unit from any source.
             boolean guarded = phase != Phase.REMOVE;
             host.unit().setEnabled(guarded);
-            Runnable start = guarded ? host.unit()::startByHand : () -> {};
+            Runnable start = guarded ? host.unit()::startManually : () -> {};
             do {
                 switch (random.nextInt(13)) {
                     case 0, 1 -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(7)));
@@ -268,7 +268,7 @@ class JoinPathSimulationTest {
             assertTrue(fixture.awaitPhase(host, Phase.REMOVE));
             host.crash(Duration.ofMinutes(1));
             if (setup == Setup.STOPPED) {
-                host.unit().startByHand();
+                host.unit().startManually();
             } else {
                 last.powerOn();
             }

@@ -49,7 +49,7 @@ final class Leader {
         this.raft = raft;
     }
 
-    void takeOffice() {
+    void becomeLeader() {
         scheduler.record(node.host() + " elected leader");
         node.follow(this);
         followers.put(id, node);

@@ -343,14 +343,14 @@ class OperationSimulationTest {
                     host.restoreDataImage(image);
                     awaitIdle(host);
                     settle();
-                    host.unit().stopByHand();
+                    host.unit().stopManually();
                     settle();
                     assertDiagnosis(host, DiagnosisId.ROLLED_BACK);
                     recover(host, clusterId);
                 }
                 case REBUILD_FROM_DISK -> {
-                    peer.unit().stopByHand();
-                    third.unit().stopByHand();
+                    peer.unit().stopManually();
+                    third.unit().stopManually();
                     settle();
                     rebuild(Optional.empty());
                     recover(peer, data().clusterId());
@@ -361,7 +361,7 @@ class OperationSimulationTest {
                     stopClients();
                     host.call(api -> api.backupStarter().start(new BackupRequest(false)));
                     settle();
-                    hosts.forEach(member -> member.unit().stopByHand());
+                    hosts.forEach(member -> member.unit().stopManually());
                     settle();
                     host.wipeData();
                     rebuild(Optional.of(host.allCopies().get(0).path()));
@@ -447,7 +447,7 @@ class OperationSimulationTest {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, Faults.NONE);
             SimulatedHost peer = cluster.peer;
-            peer.unit().stopByHand();
+            peer.unit().stopManually();
             cluster.hosts.get(2).powerOff();
             cluster.settle();
             cluster.rebuild(Optional.empty());
@@ -471,7 +471,7 @@ class OperationSimulationTest {
         Scheduler.runMany(3, scheduler -> {
             Cluster cluster = new Cluster(scheduler, Faults.NONE);
             SimulatedHost spare = cluster.newSpare();
-            spare.unit().startByHand();
+            spare.unit().startManually();
             scheduler.sleep(scheduler.randomDuration(SETTLE_TIME, SETTLE_TIME.multipliedBy(2)), "let etcd fail");
             assertTrue(cluster.etcd.node(spare.name()).startCount() > 1);
 
@@ -501,7 +501,7 @@ class OperationSimulationTest {
                     .id();
             cluster.awaitIdle(cluster.host);
             cluster.host.crash(Duration.ofDays(1));
-            unit.startByHand();
+            unit.startManually();
             scheduler.sleep(Duration.ofMinutes(1), "await lease expiry");
 
             cluster.peer.call(api -> api.locks().unlock(new UnlockRequest(id, "the agent is gone", true), OPERATOR));

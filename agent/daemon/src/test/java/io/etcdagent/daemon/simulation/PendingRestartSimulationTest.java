@@ -127,7 +127,7 @@ class PendingRestartSimulationTest {
             RepairFixture fixture = new RepairFixture(scheduler, 3);
             SimulatedHost host = fixture.hosts.get(0);
             SimulatedHost stopped = fixture.hosts.get(1);
-            stopped.unit().stopByHand();
+            stopped.unit().stopManually();
             fixture.settle();
             List<Integer> expected = startCounts(fixture);
 

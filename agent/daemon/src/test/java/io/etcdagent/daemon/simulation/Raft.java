@@ -158,7 +158,7 @@ final class Raft {
                             .map(peer -> peer.runningData().term())
                             .orElse(0L));
         }
-        new Leader(node, term + 1, scheduler, network, this).takeOffice();
+        new Leader(node, term + 1, scheduler, network, this).becomeLeader();
         forgetUnreachableLeaders();
     }
 

@@ -142,7 +142,7 @@ class RebuildSimulationTest {
             if (lag == Lag.UNNOTICED) {
                 host.powerOff();
             } else if (lag != Lag.NONE) {
-                host.unit().stopByHand();
+                host.unit().stopManually();
             }
             scheduler.sleep(Duration.ofSeconds(10), "write");
             long recordedUntil = lag == Lag.RECORDED ? scheduler.nanos() : 0;
@@ -162,7 +162,7 @@ class RebuildSimulationTest {
             host.powerOn();
             survivors.forEach(fixture::awaitIdle);
             if (!powerFailure && random.nextInt(3) == 0) {
-                host.unit().stopByHand();
+                host.unit().stopManually();
             }
             fixture.settle();
             requiredWrites = fixture.clients.acknowledged().stream()
@@ -211,12 +211,12 @@ class RebuildSimulationTest {
             lostHosts.forEach(SimulatedHost::powerOn);
             boolean withLocalMember = random.nextBoolean();
             if (withLocalMember) {
-                host.unit().startByHand();
+                host.unit().startManually();
             }
             scheduler.sleep(Duration.ofSeconds(40), "write to the old cluster");
             if (withLocalMember && random.nextBoolean()) {
                 lostHosts.forEach(SimulatedHost::powerOff);
-                host.unit().stopByHand();
+                host.unit().stopManually();
                 fixture.settle();
             }
             if (withLocalMember) {
@@ -290,7 +290,7 @@ class RebuildSimulationTest {
     }
 
     /** A second survivor has the latest writes, but cannot report them, because it has restarted without a quorum. */
-    static void silentSurvivorScenario(Scheduler scheduler) throws Exception {
+    static void unresponsiveSurvivorScenario(Scheduler scheduler) throws Exception {
         Outage outage = new Outage(scheduler, 4);
         outage.loseQuorum(Lag.UNNOTICED, /* powerFailure= */ true);
         outage.rebuild(() -> false);

@@ -92,7 +92,7 @@ class SafetyRulesTest {
                 case REJECTED_AGENT -> RebuildSimulationTest::rejectedAgentScenario;
                 case LAGGING_MEMBER -> RebuildSimulationTest::laggingMemberScenario;
                 case UNNOTICED_LAG -> RebuildSimulationTest::unnoticedLagScenario;
-                case SILENT_SURVIVOR -> RebuildSimulationTest::silentSurvivorScenario;
+                case SILENT_SURVIVOR -> RebuildSimulationTest::unresponsiveSurvivorScenario;
                 case POWER_FAILURE -> RebuildSimulationTest::powerFailureScenario;
                 case RETURNING_QUORUM -> RebuildSimulationTest::returningQuorumScenario;
                 case EMPTY_DIRECTORY -> UnusualMemberSimulationTest::emptyDirectoryScenario;

@@ -331,9 +331,9 @@ final class Shell {
     private void systemctl(SimulatedHost host, Systemctl command) {
         SimulatedUnit unit = host.unit();
         switch (command) {
-            case START_ETCD -> unit.startByHand();
+            case START_ETCD -> unit.startManually();
             case STOP_ETCD -> {
-                unit.stopByHand();
+                unit.stopManually();
                 scheduler.waitUntil(() -> !unit.isStopping(), FOLLOW_TIMEOUT, "await stop");
             }
             case ENABLE_ETCD -> unit.setEnabled(true);

@@ -60,11 +60,11 @@ final class SimulatedEtcd {
 
     /** Returns the process of a host's etcd unit. */
     EtcdNode node(String host) {
-        return nodes.computeIfAbsent(host, this::newStagingNode);
+        return nodes.computeIfAbsent(host, this::newNode);
     }
 
     /** Creates an additional process on a host. */
-    EtcdNode newStagingNode(String host) {
+    EtcdNode newNode(String host) {
         EtcdNode node = new EtcdNode(host, scheduler, network, raft, clock::now);
         network.add(node);
         return node;

@@ -130,10 +130,10 @@ final class SimulatedGuard {
             host.reboot();
             return;
         }
-        host.unit().stopByHand();
+        host.unit().stopManually();
         host.unit().setJobWaiting(false);
         if (job == Job.RESTART) {
-            host.unit().startByHand();
+            host.unit().startManually();
         }
     }
 }

@@ -93,7 +93,7 @@ final class SimulatedHost {
      * Whether a blocking preflight finding was ever injected. If so, the member may stay down until an operator fixes
      * the cause.
      */
-    private boolean hadHarmfulStart;
+    private boolean hasUnsafeSettings;
 
     /** The etcd version that {@link #repairSettings} installs. */
     private final EtcdVersion initialVersion;
@@ -194,8 +194,8 @@ final class SimulatedHost {
         return stopRequested;
     }
 
-    boolean hadHarmfulStart() {
-        return hadHarmfulStart;
+    boolean hasUnsafeSettings() {
+        return hasUnsafeSettings;
     }
 
     /** Returns the data of the running etcd, or else the data on which it would start. */
@@ -431,12 +431,12 @@ final class SimulatedHost {
     }
 
     void setForceNewCluster() {
-        hadHarmfulStart = true;
+        hasUnsafeSettings = true;
         changeSettings(settings -> settings.withForceNewCluster(true));
     }
 
     void installVersion(EtcdVersion version) {
-        hadHarmfulStart = true;
+        hasUnsafeSettings = true;
         changeSettings(settings -> settings.withVersion(version));
     }
 
@@ -483,7 +483,7 @@ final class SimulatedHost {
                 || unit.isRescueTimerArmed()
                 || unit.isBooting()
                 || isStoppedForMaintenance()
-                || hadHarmfulStart;
+                || hasUnsafeSettings;
     }
 
     // Operator requests. As in the real agent, each runs on its own thread.

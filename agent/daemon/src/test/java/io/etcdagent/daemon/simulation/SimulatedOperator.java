@@ -53,10 +53,10 @@ final class SimulatedOperator {
     private static final int MAX_REPETITIONS = 3;
 
     /** Thrown when the advice does not lead to a healthy cluster. */
-    static final class DeadEndException extends Exception {
+    static final class RepairFailedException extends Exception {
         private static final long serialVersionUID = 1;
 
-        private DeadEndException(String message) {
+        private RepairFailedException(String message) {
             super(message);
         }
     }
@@ -91,7 +91,7 @@ final class SimulatedOperator {
     }
 
     /** Follows the advice until the cluster is reported as healthy and no step changes anything. */
-    void repair() throws DeadEndException {
+    void repair() throws RepairFailedException {
         int pauses = 0;
         while (true) {
             boolean complete = checkHealth();
@@ -156,7 +156,7 @@ final class SimulatedOperator {
         NOTHING_TO_DO
     }
 
-    private Progress followSteps(int pauses) throws DeadEndException {
+    private Progress followSteps(int pauses) throws RepairFailedException {
         Set<String> attempted = new HashSet<>();
         reports.keySet().forEach(host -> attempted.add(host.name() + "$ etcd-agentctl health"));
         Progress progress = Progress.NOTHING_TO_DO;
@@ -203,7 +203,7 @@ final class SimulatedOperator {
                 .toList();
     }
 
-    private void recordChange(Task task) throws DeadEndException {
+    private void recordChange(Task task) throws RepairFailedException {
         if (task.host().isEmpty()) {
             newHost = Optional.empty();
         }
@@ -329,7 +329,7 @@ final class SimulatedOperator {
                 "               " + (step.condition() == null ? "" : "[" + step.condition() + "] ") + step.text()));
     }
 
-    private DeadEndException deadEnd(String reason) {
-        return new DeadEndException(reason + "\nTranscript:\n" + transcript());
+    private RepairFailedException deadEnd(String reason) {
+        return new RepairFailedException(reason + "\nTranscript:\n" + transcript());
     }
 }

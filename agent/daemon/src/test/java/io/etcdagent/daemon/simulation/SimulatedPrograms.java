@@ -130,7 +130,7 @@ final class SimulatedPrograms extends ProcessLauncher {
                 .forStaging(variable(environment, "ETCD_INITIAL_CLUSTER"))
                 .withExisting(
                         variable(environment, "ETCD_INITIAL_CLUSTER_STATE").equals("existing"));
-        EtcdNode node = etcd.newStagingNode(host);
+        EtcdNode node = etcd.newNode(host);
         node.configure(settings, new SimulatedDataDirectory(disk, option(argv, "data-dir")));
         disk.find(logFile.toString())
                 .ifPresent(file -> file.write(() -> node.appendOnlyLog().stream()

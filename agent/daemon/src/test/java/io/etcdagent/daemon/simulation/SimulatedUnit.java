@@ -197,14 +197,14 @@ final class SimulatedUnit implements EtcdUnit {
     }
 
     /** Runs {@code systemctl start --no-block}. */
-    void startByHand() {
+    void startManually() {
         scheduler.record("systemctl start on " + node.host());
         startRequested = true;
         startWhenStopped();
     }
 
     /** Runs {@code systemctl stop --no-block}. */
-    void stopByHand() {
+    void stopManually() {
         scheduler.record("systemctl stop on " + node.host());
         queueStop();
     }
@@ -285,7 +285,7 @@ final class SimulatedUnit implements EtcdUnit {
         return dataDirectory.isBlocked();
     }
 
-    boolean wasStartedHarmfully() {
+    boolean wasStartedUnsafely() {
         return startedHarmfully;
     }
 

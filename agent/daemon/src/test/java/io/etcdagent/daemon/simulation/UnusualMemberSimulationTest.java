@@ -66,7 +66,7 @@ class UnusualMemberSimulationTest {
     static void emptyDirectoryScenario(Scheduler scheduler) throws Exception {
         RepairFixture fixture = new RepairFixture(scheduler, 1, 3);
         for (SimulatedHost host : fixture.hosts) {
-            host.unit().stopByHand();
+            host.unit().stopManually();
             host.wipeData();
         }
         fixture.settle();
@@ -93,14 +93,14 @@ class UnusualMemberSimulationTest {
                 .get(fixture.etcd.endpoint("host1"))
                 .addMember(List.of(settings.peerUrl()), true, Duration.ofSeconds(5));
         SimulatedHost host = SimulatedHost.createSpare(scheduler, fixture.etcd, settings);
-        host.unit().startByHand();
+        host.unit().startManually();
         fixture.settle();
 
         OperationRequest restart =
                 RepairFixture.overriding(GateId.NO_LEARNER_JOINING, OperationRequest.of(OperationKind.RESTART));
         assertEquals(OperationState.SUCCEEDED, run(fixture, host, restart));
 
-        host.unit().stopByHand();
+        host.unit().stopManually();
         host.wipeData();
         fixture.settle();
         assertEquals(OperationState.SUCCEEDED, run(fixture, host, OperationRequest.of(OperationKind.RECOVER)));
