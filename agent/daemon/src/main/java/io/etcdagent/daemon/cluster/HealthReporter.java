@@ -204,7 +204,8 @@ public final class HealthReporter {
      */
     private List<String> clusterWideFindings(ClusterView cluster) {
         List<String> reasons = new ArrayList<>();
-        OtherClusterDetector.findConflict(cluster, node.unitName()).ifPresent(conflict -> reasons.add(conflict.cause()));
+        OtherClusterDetector.findConflict(cluster, node.unitName())
+                .ifPresent(conflict -> reasons.add(conflict.cause()));
         cluster.dataLoss().cluster().ifPresent(reasons::add);
         TlsAdvice.forClients(cluster)
                 .or(() -> TlsAdvice.forPeers(cluster))

@@ -27,7 +27,8 @@ final class ClusterEvidence {
     }
 
     private static Optional<Conflict> findSplit(Evidence evidence) {
-        return OtherClusterDetector.findConflict(evidence.cluster(), evidence.node().unitName())
+        return OtherClusterDetector.findConflict(
+                        evidence.cluster(), evidence.node().unitName())
                 .filter(conflict -> evidence.cluster().isSplit());
     }
 

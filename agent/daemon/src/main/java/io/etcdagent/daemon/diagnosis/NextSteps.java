@@ -37,7 +37,8 @@ final class NextSteps {
     static List<NextStep> start(Evidence evidence) {
         if (OtherClusterDetector.findSuccessor(evidence.cluster()).isPresent()) {
             return List.of(
-                    new NextStep("Another cluster has replaced this one. To join it", OtherClusterDetector.JOIN_COMMAND),
+                    new NextStep(
+                            "Another cluster has replaced this one. To join it", OtherClusterDetector.JOIN_COMMAND),
                     new NextStep(
                                     "To return to this cluster instead, stop etcd on the hosts of the other one, then run",
                                     START)
@@ -336,7 +337,8 @@ final class NextSteps {
 
     /** Returns the join steps if this cluster has no quorum and another one is serving, which indicates a rebuild. */
     private static List<NextStep> joinOtherCluster(Evidence evidence) {
-        return OtherClusterDetector.findConflict(evidence.cluster(), evidence.node().unitName())
+        return OtherClusterDetector.findConflict(
+                        evidence.cluster(), evidence.node().unitName())
                 .filter(conflict -> evidence.cluster().servingVoters().isEmpty())
                 .map(OtherClusterDetector.Conflict::nextSteps)
                 .orElse(List.of());

@@ -29,7 +29,9 @@ final class RolloutNextSteps {
     static RolloutView sanitize(RolloutView stored) {
         RolloutView.Builder view = stored.toBuilder()
                 .gates(sanitizeGates(stored.gates()))
-                .members(stored.members().stream().map(RolloutNextSteps::sanitize).toList());
+                .members(stored.members().stream()
+                        .map(RolloutNextSteps::sanitize)
+                        .toList());
         Notice notice = stored.notice();
         return (notice == null ? view : view.notice(sanitize(notice))).build();
     }

@@ -47,7 +47,10 @@ class HeadlineTest {
 
         assertTrue(view.isSplit());
         assertHeadline(
-                OtherClusterDetector.findConflict(view, "etcd.service").orElseThrow().cause(), view);
+                OtherClusterDetector.findConflict(view, "etcd.service")
+                        .orElseThrow()
+                        .cause(),
+                view);
     }
 
     @ParameterizedTest

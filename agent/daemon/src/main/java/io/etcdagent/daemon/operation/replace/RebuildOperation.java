@@ -334,7 +334,8 @@ final class RebuildOperation extends Operation {
                             .withDetails(details)
                             .withDetail("Keep the lost hosts powered off, or disable etcd on them,"
                                     + " so that the old cluster cannot regain its quorum.")
-                            .withNext(NextStep.run(OtherClusterDetector.JOIN_COMMAND).on(NextStep.Scope.OTHER_HOSTS)));
+                            .withNext(NextStep.run(OtherClusterDetector.JOIN_COMMAND)
+                                    .on(NextStep.Scope.OTHER_HOSTS)));
         }
         return OperationResult.of(
                 OperationState.FAILED,

@@ -262,7 +262,8 @@ final class RecoverGateCheck implements OperationGates {
         return switch (finding.recovery()) {
             case RECOMMENDED -> new FailureCause.Recoverable(finding.id(), finding.diagnosis());
             case OPERATOR_DECISION ->
-                new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), List.of(RecoverGates.RUN_DIAGNOSE));
+                new FailureCause.OperatorDecision(
+                        finding.id(), finding.diagnosis(), List.of(RecoverGates.RUN_DIAGNOSE));
             case NOT_RECOMMENDED -> new FailureCause.NotRecoverable(finding.id(), finding.diagnosis());
         };
     }
