@@ -16,9 +16,9 @@ restarted, no two members were down at once, and no write was lost.
   --members N   number of members, from 3 to 9
   --keep        keep the cluster running, and print how to use it
   --etcd DIR    directory with etcd and etcdctl, version 3.4 or 3.5
-  --stop DIR    stop the cluster that --keep left in DIR
+  --stop DIR    stop the cluster in DIR that was started with --keep
 
-Without --keep all processes and files are removed on exit, even after Ctrl-C.
+Without --keep, all processes and files are removed on exit, even after Ctrl-C.
 END
 }
 
@@ -41,8 +41,8 @@ main() {
     start "$members" $keep
 }
 
-# stop DIRECTORY: removes a cluster started with --keep. Verifies first that this script created the directory, because
-# it is deleted recursively.
+# stop DIRECTORY: removes a cluster started with --keep. The directory is deleted recursively, so this first
+# verifies that the quickstart created it.
 stop() {
     local directory
     directory=$(readlink -e -- "$1") || true
@@ -59,7 +59,7 @@ start() {
     work=$(mktemp -d "${TMPDIR:-/tmp}/etcd-agent-XXXXXX")
     work=$(cd "$work" && pwd -P)
     trap '[ -e "$work/kept" ] || destroy_cluster "$work"' EXIT
-    # A Unix socket path is limited to 107 characters, and the path relative to this directory needs 50 of them.
+    # A Unix socket path is limited to 107 characters, and the part below this directory takes 50 of them.
     [ ${#work} -lt 57 ] || die "$work is too long for Unix socket paths: set TMPDIR to a shorter directory"
     cd "$work" || exit
     # shellcheck disable=SC2046 # split into options

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Shared by all scripts. Locates the required tools, and installs missing ones when run as root on Debian or Ubuntu.
-# etcd is never installed, because its package starts and enables a service; its packages are unpacked into a cache
+# etcd is never installed, because its package starts and enables a service. Its packages are unpacked into a cache
 # directory instead, which does not require root.
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -163,7 +163,7 @@ find_etcd() {
     case $(etcd_version "$installed") in
         3.4.* | 3.5.*) printf '%s\n' "$installed" ;;
         *) etcd_directory 3.5 || etcd_directory 3.4 ||
-            die "no etcd 3.4 or 3.5 is installed or could be fetched: unpack an etcd release and pass its directory with --etcd" ;;
+            die "etcd 3.4 or 3.5 is not installed and could not be fetched: unpack an etcd release and pass its directory with --etcd" ;;
     esac
 }
 
@@ -189,7 +189,7 @@ fetch_etcd() {
     build_etcd "$1" || { log "etcd $1 could not be fetched"; return 1; }
 }
 
-# Builds a version that no distribution packages, if Go is installed. etcd is built as a dependency of an empty module,
+# Builds a version that is not available as a package. Requires Go. etcd is built as a dependency of an empty module,
 # because "go install" rejects the replace directives in its go.mod.
 build_etcd() (
     # Pinned, because the latest release is not always fully available from the module proxy.
@@ -284,7 +284,7 @@ fetch_packages() (
     rm -rf "${cache:?}/$name" && mv "$work/unpacked" "$cache/$name"
 )
 
-# private_apt DIRECTORY COMMAND…: runs apt with private sources and lists, leaving the system's unchanged.
+# private_apt DIRECTORY COMMAND…: runs apt with private sources and lists, leaving the system configuration unchanged.
 private_apt() {
     local work=$1 tool=$2
     shift 2
@@ -331,7 +331,7 @@ image_is_current() {
             \( -name pom.xml -o -path '*/src/main/*' -o -path '*/src/image/*' -o -path '*/daemon/src/test/*' \) -newer "$stamp" -print -quit)" ]
 }
 
-# build ARGUMENT…: runs Maven with these arguments, but no tests.
+# build ARGUMENT…: runs Maven with these arguments, skipping the tests.
 build() {
     log "Building etcd-agent, which takes a few minutes"
     (cd "$root" && mvn -B -q -T 2 -Dstyle.color=never -DskipTests -Dspotless.check.skip "$@") >&2 || die "the build failed"

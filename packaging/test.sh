@@ -26,9 +26,9 @@ the native binary has to be rebuilt.
                  --job tests -Dtest=ReportTest                only this class
                  --job debian rolling_restart_under_load      only this scenario
 
-The tests run on a copy of the source, so the working tree may be edited meanwhile, except for the scripts in packaging/.
+The tests run on a copy of the source, so the working tree may be edited during a run, except for scripts in packaging/.
 The output ends with a table of jobs, details of failures, and the line "N passed, N failed". Host tests require root on
-Debian. Elsewhere they are skipped, which counts as a failure with CI=true.
+Debian. Elsewhere they are skipped, which is treated as a failure if CI=true.
 END
 }
 
@@ -150,7 +150,7 @@ run_tests() {
 }
 
 job_debian() { run_host_tests --etcd 3.4 "$@"; }
-# A scenario uses etcd 3.6, which may have to be built first. That would exceed the timeout of the scenario.
+# One scenario needs etcd 3.6. Build it in advance, because the build would exceed the scenario's timeout.
 job_all-debian() { etcd_directory 3.6; run_host_tests --all --etcd 3.4 "$@"; }
 job_kubespray() { run_host_tests --etcd 3.5 --layout kubespray "$@"; }
 job_five-hosts() {
@@ -170,7 +170,7 @@ job_guard() {
 job_guard-delays() { run_host_tests --etcd 3.4 guard_never_traps_operator; }
 job_guard-five() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1650} run_host_tests --etcd 3.5 --hosts 5 guard_serializes_restarts; }
 job_security() { run_host_tests --etcd 3.4 --hosts 1 --suite security "$@"; }
-# On the first run, building each of these versions takes about 4 minutes of the timeout.
+# On the first run, each of these versions takes about 4 minutes to build, which counts toward the timeout.
 job_upgrade() {
     etcd_directory 3.5.37 && etcd_directory 3.6 && etcd_directory 3.7 || return "$exit_skipped"
     SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-450} run_host_tests --etcd 3.4 --suite upgrade "$@"
@@ -329,7 +329,7 @@ main() {
         --help | -h) usage; exit 0 ;;
         --job)
             declare -F "job_${2:-}" >/dev/null || { usage >&2; exit 2; }
-            [ -d "$tree" ] || die "nothing has been built yet: run it without --job first"
+            [ -d "$tree" ] || die "nothing has been built yet: run this script without --job first"
             require mvn openssl curl
             # TEST_JOB is set when called by run_job.
             [ -n "${TEST_JOB:-}" ] || copy_source

@@ -68,7 +68,7 @@ etcdctl() {
 
 etcdctl_health() { etcdctl endpoint health --cluster; }
 
-# The members do not run under systemd, so the agent gets a stub systemctl that reports the first one as an active unit.
+# The members do not run under systemd, so a stub systemctl reports the first member to the agent as an active unit.
 stub_systemctl() {
     mkdir "$work/bin"
     cat >"$work/bin/systemctl" <<END

@@ -14,12 +14,12 @@ usage: bash packaging/benchmarks/footprint.sh [--idle SECONDS] [--package FILE]
 Measures the agent on three hosts with a real systemd and etcd over TLS: memory after idling (600 s by default) and
 after a rolling restart, idle CPU, time from exec to READY, latency of etcd-agentctl health, and package size. Values for
 etcd and etcdctl are shown for comparison. Missing a performance target does not fail the benchmark. Uses the package in
-packaging/target unless --package names another one.
+packaging/target unless --package is given.
 END
 }
 
 # memory_mib UNIT FIELD: prints a field of the main process's smaps_rollup in MiB, as the median over all hosts. The
-# hosts' disks are on tmpfs, so file pages count as private; only "Anonymous" reflects the process's own allocations.
+# hosts' disks are on tmpfs, so file pages are reported as private. Only "Anonymous" reflects the process's allocations.
 memory_mib() {
     local name
     for name in "${cluster_hosts[@]}"; do

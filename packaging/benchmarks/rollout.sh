@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures rollout duration and write stalls against a shell loop, and the duration of a recovery. See --help.
+# Compares a rollout's duration and write stalls with those of a shell loop, and times a recovery. See --help.
 set -uo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/tests/hosts/lib.sh

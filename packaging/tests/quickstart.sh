@@ -16,7 +16,7 @@ with_temp_directory() {
 }
 
 # quickstart DIRECTORY OPTION…: runs the quickstart with TMPDIR set to DIRECTORY/tmp. Background jobs ignore SIGINT and
-# their children inherit that, so this restores the default handler.
+# their children inherit that, so this function restores the default handler.
 quickstart() {
     local directory=$1
     shift
@@ -24,7 +24,7 @@ quickstart() {
     TMPDIR=$directory/tmp env --default-signal=INT bash "$root/packaging/quickstart.sh" "$@"
 }
 
-# test_keep_option DIRECTORY ETCD: --keep restarts all members and leaves a working cluster, which --stop removes.
+# test_keep_option DIRECTORY ETCD: checks that a run with --keep leaves a working cluster and that --stop removes it.
 test_keep_option() {
     local directory=$1 etcd=$2 cluster status=0
     quickstart "$directory" --etcd "$etcd" --keep >"$directory/out" 2>&1 || status=1
@@ -45,8 +45,8 @@ run_printed_commands() {
     for command in "${commands[@]}"; do bash -c "$command" >&2 || return 1; done
 }
 
-# test_interrupt DIRECTORY ETCD: Ctrl-C leaves no files or processes behind. Enables job control so that the quickstart
-# gets its own process group, as in a terminal.
+# test_interrupt DIRECTORY ETCD: checks that Ctrl-C leaves no files or processes behind. Enables job control so that
+# the quickstart gets its own process group, as in a terminal.
 test_interrupt() {
     local directory=$1 etcd=$2 job failed=0 status
     set -m
@@ -65,7 +65,7 @@ test_interrupt() {
     assert_clean "$directory" && [ "$failed" = 0 ]
 }
 
-# Two concurrent quickstarts with different etcd versions do not interfere.
+# Checks that two concurrent quickstarts with different etcd versions do not interfere with each other.
 test_concurrent_runs() {
     local pid status=0
     with_temp_directory test_keep_option "$(etcd_directory 3.4)" &

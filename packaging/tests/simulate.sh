@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs many schedules of the bad-day simulation. See --help.
+# Runs many schedules of the fault-injection simulation. See --help.
 set -uo pipefail
 # shellcheck source=packaging/setup.sh
 . "$(dirname "$0")/../setup.sh"
@@ -10,13 +10,13 @@ usage: bash packaging/tests/simulate.sh [--first SEED] [--count N] [--jobs N] [-
        bash packaging/tests/simulate.sh --report DIRECTORY
        bash packaging/tests/simulate.sh --trace SEED DIRECTORY
 
-Runs random schedules of the bad-day simulation in several processes, and continues after a violation. Then prints how
-often each operation and each fault occurred, and the seeds that violated an invariant. Exits with status 1 if there is a
-violation, an operation that never succeeded, or a fault that never occurred.
+Runs random schedules of the fault-injection simulation in parallel, without stopping at invariant violations. Then
+prints how often each operation and each fault occurred, and the seeds that violated an invariant. Exits with status 1
+if an invariant was violated, an operation never succeeded, or a fault never occurred.
 
-The first run copies the classes to DIRECTORY, so the working tree may be changed and rebuilt meanwhile. Each result is
-saved at once. To continue after an interruption, repeat the command. To test other code, use another directory.
-DIRECTORY/violations has the history, the transcript and the last steps of each violation.
+The first run copies the classes to DIRECTORY, so the working tree may be changed and rebuilt during a run. Each result
+is saved immediately. To resume after an interruption, rerun the command. To test another build, use a new directory.
+DIRECTORY/violations contains the history, the transcript and the last steps of each violation.
 
   --first SEED      the first seed (default: 0)
   --count N         the number of schedules (default: 100000)
@@ -30,7 +30,7 @@ threads. A process reaches its full speed after about a thousand schedules.
 END
 }
 
-# See BadDayRunner.
+# The runner exits with this status if a thread is stuck and the JVM must be restarted.
 exit_stuck=75
 
 copy_classes() {
@@ -65,7 +65,7 @@ run_worker() {
     local status=$exit_stuck
     trap 'kill $!; exit 1' TERM
     while [ "$status" = "$exit_stuck" ]; do
-        # Stack traces are expensive, and --trace shows them.
+        # Stack traces are disabled for speed. Use --trace to see them.
         "${java[@]}" -XX:-StackTraceInThrowable "$runner" run "$directory" $((first + $1)) $((first + count)) "$jobs" &
         wait $!
         status=$?
@@ -110,7 +110,7 @@ main() {
     choose_java
     case $mode in
         trace) exec "${java[@]}" -Dsimulation.seed="$first" "$runner" trace ;;
-        run) run_workers || { log "A process has failed. To continue, repeat the command."; status=1; } ;;
+        run) run_workers || { log "A worker process failed. To resume, rerun the command."; status=1; } ;;
     esac
     "${java[@]}" "$runner" report "$directory" && exit "$status"
     exit 1

@@ -5,7 +5,7 @@
 
 fail() { log "    $*"; return 1; }
 
-# assert COMMAND…: reports the command if it fails.
+# assert COMMAND…: runs the command, and logs it if it fails.
 assert() { "$@" || fail "assertion failed: $*"; }
 
 # --- Queries ---------------------------------------------------------------------------------------
@@ -139,9 +139,9 @@ revoke_leases() {
 
 # --- Blocking a restart in a phase -----------------------------------------------------------------
 
-# install_breakpoints HOST: prepares the host for set_breakpoint. The breakpoint "hook" is a restart hook. The others
-# are commands of etcd's unit, which run while it is deactivating ("stop") or activating ("start", and "started", when
-# etcd already serves clients).
+# install_breakpoints HOST: prepares the host for set_breakpoint. The "hook" breakpoint is a restart hook. The "stop",
+# "start" and "started" breakpoints are ExecStop=, ExecStartPre= and ExecStartPost= commands of etcd's unit. At
+# "started", etcd is already serving clients.
 install_breakpoints() {
     local root
     root=$(host_root "$1")
@@ -212,7 +212,7 @@ read_observer_until() {
     fail "the observer stopped responding: $report $(tail -n 5 "$hosts_work/observer.err")"
 }
 
-# verify_report HOST…: collects and prints a report, in which exactly these members must have been down.
+# verify_report HOST…: collects and prints a report, and checks that exactly these members were down.
 verify_report() {
     collect_report || return 1
     log "    ${report//$'\n'/$'\n    '}"

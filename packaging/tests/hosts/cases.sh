@@ -22,7 +22,7 @@ address=10.77.0.11
 
 # --- Setup ------------------------------------------------------------------------------------------
 
-# write_settings LINE…: writes /etc/default/etcd. Like the functions below, it must be called before the host boots.
+# write_settings LINE…: writes /etc/default/etcd. All write_* functions must be called before the host boots.
 write_settings() { printf '%s\n' "$@" >"$(host_root host1)/etc/default/etcd"; }
 
 write_client_urls() {
@@ -41,7 +41,7 @@ write_unit() { printf '%s\n' '[Service]' "$@" '[Install]' WantedBy=multi-user.ta
 
 write_drop_in() { printf '%s\n' '[Service]' "$@" | write_file etc/systemd/system/etcd.service.d/case.conf 0644; }
 
-# Boots the host and installs the agent, without requiring that etcd or the agent starts.
+# Boots the host and installs the agent, without requiring etcd or the agent to start.
 boot_host() {
     host_start host1 && await 60 on_host_quietly host1 systemctl list-units || return 1
     cp "$agent_package" "$(host_root host1)/root/etcd-agent.deb"

@@ -30,7 +30,7 @@ set_cluster_hosts() {
     for name; do printf '%s %s %s\n' "$name" "$(host_address "$name")" "$hosts_work/$name/init"; done >"$hosts_work/members"
 }
 
-# Scenarios run in subshells, so their changes to $cluster_hosts have to be read from the file.
+# Scenarios run in subshells, so their changes to $cluster_hosts have to be read back from the members file.
 load_cluster_hosts() { mapfile -t cluster_hosts < <(cut -d ' ' -f 1 "$hosts_work/members"); }
 
 # The CA is created only once, so that running clients also trust recreated hosts.
@@ -74,7 +74,7 @@ install_etcd() {
 }
 
 # member_settings NAME [PEER…]: prints etcd's settings as environment variables. The initial cluster consists of the
-# peers, by default all members.
+# given peers, or of all members if none are given.
 member_settings() {
     local name=$1 address peer peers=()
     shift
@@ -160,8 +160,8 @@ etcdctl_on() {
         --dial-timeout 2s --command-timeout 4s "$@"
 }
 
-# etcdctl_with_long_timeout NAME ARGUMENTS…: like etcdctl_on with a long timeout, for commands that are not retried. On a busy
-# machine a response can take seconds.
+# etcdctl_with_long_timeout NAME ARGUMENTS…: like etcdctl_on, but for commands that are not retried. On a busy
+# machine, a response can take seconds.
 etcdctl_with_long_timeout() { etcdctl_on "$1" --command-timeout 60s "${@:2}"; }
 
 # Waits for a leader and prints the name of its host.

@@ -17,7 +17,7 @@ scenario_guard_serializes_restarts() {
     done
     # The writers retry on another member after 50 ms, so a write dropped by a leadership transfer is not a stall.
     log "    longest write stall of each round, in ms: $(printf '%s\n' "${stalls[@]}" | sort -n | xargs)"
-    # The second job is queued while the agent verifies the first.
+    # The second job is queued while the agent verifies the first restart.
     expected_down=("${cluster_hosts[@]}")
     assert for_each_host restart_etcd_twice
 }
@@ -41,7 +41,7 @@ scenario_guard_treats_stop_as_maintenance() {
     assert add_drop_in host2 etcd-agent-guard.service '[Service]' Environment=GUARD_TIMEOUT=3 &&
         assert exits_with 1 on_host host2 systemctl stop etcd && assert await 30 guard_is_active host2 && assert restart_is_canceled host2 &&
         assert guard_reports host2 'is under maintenance' && assert remove_drop_ins host2 etcd-agent-guard.service || return 1
-    # A restart replaces a waiting stop, and a start cancels that.
+    # A restart job replaces a waiting stop job, and a start job cancels the waiting job.
     assert on_host host2 systemctl stop --no-block etcd && assert await 60 guard_is_waiting host2 &&
         assert on_host host2 systemctl restart --no-block etcd && assert on_host host2 systemctl stop --no-block etcd &&
         assert on_host host2 systemctl start etcd && assert await 30 guard_is_active host2 || return 1
@@ -72,7 +72,7 @@ scenario_guard_never_traps_operator() {
 
     assert on_host host2 systemctl --no-block poweroff && assert complete_reboot host2 && assert guard_was_fast_in_previous_boot host2 'a poweroff' || return 1
 
-    # Several members were down on purpose, so only the writes are checked.
+    # Several members were stopped deliberately, so only the writes are checked.
     assert exits_with 0 ctl host1 start && assert await_idle_cluster && assert collect_report && assert grep -qx 'lost 0' <<<"$report" || return 1
     expected_down=(host1)
     assert exits_with 0 ctl host1 restart
@@ -116,7 +116,7 @@ scenario_guard_serializes_ansible_handlers() {
     assert for_each_host enable_guard && assert install_on_hosts ansible-core && assert for_each_host run_playbook
 }
 
-scenario_guard_ignores_changes_of_our_package() {
+scenario_guard_ignores_agent_package_changes() {
     local old_pids
     old_pids=$(etcd_pids)
     assert on_host host1 systemctl preset -q etcd-agent-guard && assert exits_with 1 on_host host1 systemctl is-enabled etcd-agent-guard || return 1
@@ -127,7 +127,7 @@ scenario_guard_ignores_changes_of_our_package() {
 }
 
 # host1 holds the disruption record, and a restart on host2 waits for it.
-scenario_guard_releases_record_when_our_package_is_removed() {
+scenario_guard_releases_record_on_agent_removal() {
     local old_pid
     expected_down=(host1)
     old_pid=$(main_pid host2 etcd)
@@ -138,7 +138,7 @@ scenario_guard_releases_record_when_our_package_is_removed() {
         assert on_host host1 systemctl start etcd && assert install_agent host1 && assert install_agent host2
 }
 
-# This scenario is last, because the agent cannot be installed again after expose_boot_id.
+# This scenario must run last, because the agent cannot be installed again after expose_boot_id.
 scenario_guard_serializes_reboots() {
     local old_boot_ids
     expected_down=("${cluster_hosts[@]}")
@@ -166,14 +166,14 @@ is_lock_free() { [ "$(api host1 /v1/lock)" = '{"queue":[],"next":[]}' ]; }
 # api_reports HOST PATH TEXT
 api_reports() { [[ $(api "$1" "$2") = *"$3"* ]]; }
 
-# await_serving HOST: waits until the member serves, its guard is active, and its agent has seen it.
+# await_serving HOST: waits until the member is healthy, its guard is active, and its agent has run a health check.
 await_serving() {
     await 60 member_is_healthy "$1" && await 60 guard_is_active "$1" && await 60 agent_responds "$1" && api "$1" '/v1/health?fresh=true' >/dev/null
 }
 
 restart_is_canceled() { exits_with 1 restart_etcd "$1" && output_contains canceled && await 30 guard_is_active "$1"; }
 
-# guard_reports HOST TEXT: succeeds if the guard's status and the health report give this reason for a canceled job.
+# guard_reports HOST TEXT: succeeds if the guard's status and the health report show TEXT as the cancellation reason.
 guard_reports() {
     await 30 guard_status_has_reason "$1"
     output_contains 'was canceled' && output_contains "$2" || return 1
@@ -186,7 +186,7 @@ guard_status_has_reason() {
     [[ $output = *'was canceled'* ]]
 }
 
-# guard_was_fast HOST CASE: checks the duration of the guard's latest stop, which is the delay of etcd's job.
+# guard_was_fast HOST CASE: checks how long the guard's latest stop delayed etcd's job.
 guard_was_fast() {
     local start end
     start=$(on_host "$1" systemctl show -P ActiveExitTimestampMonotonic etcd-agent-guard)
@@ -194,7 +194,7 @@ guard_was_fast() {
     check_delay "$2" "$start" "$end"
 }
 
-# guard_was_fast_in_previous_boot HOST CASE: like guard_was_fast, but uses systemd's two stop job messages.
+# guard_was_fast_in_previous_boot HOST CASE: like guard_was_fast, but reads the stop job's times from the journal.
 guard_was_fast_in_previous_boot() {
     # shellcheck disable=SC2046 # split into the two timestamps
     check_delay "$2" $(on_host "$1" journalctl -b -1 -n 2 -o export UNIT=etcd-agent-guard.service JOB_TYPE=stop | sed -n 's/^_SOURCE_REALTIME_TIMESTAMP=//p')
@@ -227,8 +227,8 @@ apt_for_host1() {
         >"$hosts_work/apt.log" 2>&1 || fail "$(tail -n 5 "$hosts_work/apt.log")"
 }
 
-# copy_from_host1 DIRECTORY…: copies the files that were added to host1 to the other hosts, which is much faster than
-# apt-get.
+# copy_from_host1 DIRECTORY…: copies new files from host1 to the other hosts, which is much faster than
+# running apt-get on each host.
 copy_from_host1() {
     local name
     for name in "${cluster_hosts[@]:1}"; do

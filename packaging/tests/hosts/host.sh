@@ -11,7 +11,7 @@ hosts_setup() {
     trap hosts_teardown EXIT
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
-    # tmpfs, because overlayfs does not work on every root file system, and because it makes fsync fast.
+    # Use tmpfs, because overlayfs does not work on every root file system, and because fsync is fast on tmpfs.
     mount -t tmpfs -o mode=0755 etcd-agent-hosts "$hosts_work" || die "cannot mount a tmpfs: root is required"
     hosts_base=$(base_directory) || die "cannot build the base image"
     ip netns add "$bridge_netns"
@@ -66,7 +66,7 @@ host_create() {
     ip link add "e$run_id$number" netns "$netns" type veth peer name "$name" netns "$bridge_netns"
     ip -n "$netns" link set "e$run_id$number" name eth0
     ip -n "$netns" addr add "10.77.0.1$number/24" dev eth0
-    # A recreated host keeps its MAC address, so that the ARP caches of the others stay valid.
+    # A recreated host keeps its MAC address, so that the other hosts' ARP caches stay valid.
     ip -n "$netns" link set eth0 address "02:00:00:00:00:0$number" up
     ip -n "$bridge_netns" link set "$name" master br0
     ip -n "$bridge_netns" link set "$name" up
@@ -86,7 +86,7 @@ host_destroy() {
 host_root() { printf '%s\n' "$hosts_work/$1/root"; }
 host_address() { cat "$hosts_work/$1/address" 2>/dev/null || printf '10.77.0.1%s\n' "${1#host}"; }
 
-# The addresses of host1 to host8, and a spare one for host_change_address.
+# The addresses of host1 to host8, plus a spare address for host_change_address.
 all_addresses=(10.77.0.1{1..9})
 
 # host_change_address NAME ADDRESS: replaces the address of a host.

@@ -50,7 +50,7 @@ scenario_recover_refuses_container() {
         assert switch_layout container && assert roll_back "$victim" || return 1
     old_state=$(member_list && checksums "$victim" /var/lib/etcd)
     assert exits_with 3 ctl "$victim" recover --yes && assert output_contains 'member add' || return 1
-    [ "$(member_list && checksums "$victim" /var/lib/etcd)" = "$old_state" ] || fail "the refusal changed the members or the data" || return 1
+    [ "$(member_list && checksums "$victim" /var/lib/etcd)" = "$old_state" ] || fail "the refused recovery changed the members or the data" || return 1
     assert on_host "$victim" sh -c 'mv /opt/image/etcd /usr/bin/ && rmdir /opt/image' && assert write_layout environment_file &&
         assert start_and_await_panic "$victim" && assert exits_with 0 ctl "$victim" recover --yes --settle 0
 }
@@ -61,7 +61,7 @@ select_victim() {
     [ -n "$victim" ] || fail "no follower"
 }
 
-# recover_from_rollback [DIRECTORY…]: rolls back the directories under the running agent, and recovers immediately.
+# recover_from_rollback [DIRECTORY…]: rolls back the directories while the agent is running, then recovers the member.
 recover_from_rollback() {
     local old_id old_files
     old_id=$(member_id "$victim")
@@ -90,7 +90,7 @@ enable_authentication() {
 
 # --- Layouts ---------------------------------------------------------------------------------------
 
-# switch_layout LAYOUT [VARIABLE=VALUE…]: restarts the victim with another unit, and adapts its agent to it.
+# switch_layout LAYOUT [VARIABLE=VALUE…]: restarts the victim with a different unit, and reconfigures its agent.
 switch_layout() {
     on_host "$victim" systemctl stop etcd && write_layout "$@" && on_host "$victim" systemctl start etcd &&
         await 60 member_is_healthy "$victim" && on_host_quietly "$victim" /usr/lib/etcd-agent/etcd-agent-adapt &&
@@ -113,21 +113,21 @@ write_etcd_unit() {
     printf '%s\n' '[Service]' Type=notify User=etcd "${@:2}" '[Install]' WantedBy=multi-user.target >"$1/etc/systemd/system/etcd.service"
 }
 
-# Debian's own unit.
+# The layout used by Debian's package.
 write_environment_file_layout() { cat >"$1/etc/default/etcd"; }
 
-# As in Autobase.
+# The layout used by Autobase.
 write_shell_layout() {
     cat >"$1/etc/etcd/etcd.conf"
     write_etcd_unit "$1" EnvironmentFile=-/etc/etcd/etcd.conf 'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"' Restart=on-failure
 }
 
-# As in kubeasz.
+# The layout used by kubeasz.
 write_flags_layout() {
     write_etcd_unit "$1" "ExecStart=/usr/bin/etcd $(to_options | sed 's/^/--/' | paste -sd ' ')" Restart=always RestartSec=15
 }
 
-# As in Pigsty.
+# The layout used by Pigsty.
 write_config_file_layout() {
     local options tls='(trusted-ca-file|cert-file|key-file|client-cert-auth)'
     options=$(to_options | sed 's/=/: /')

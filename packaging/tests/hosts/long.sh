@@ -8,21 +8,21 @@ scenario_rollout_pauses_on_start_failure() {
     leader=$(leader_host)
     expected_down=("$follower")
     assert for_each_host install_cluster_key || return 1
-    # The preflight passes, because the settings break only while etcd is down.
+    # The preflight passes, because the hook adds the invalid setting after etcd has stopped.
     assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
     assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
         assert output_contains unit-active && assert output_contains settings-rejected && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused &&
         assert test $((SECONDS - start_time)) -lt 60 || return 1
-    # A rollout is stored in etcd, so only the member's own agent quotes the log.
+    # The rollout is stored in etcd, so it omits log excerpts. Only the member's local agent shows them.
     assert exits_with 1 ctl "$follower" diagnose && assert output_contains banana || return 1
     # The agent keeps retrying, so fixing the cause is enough.
     assert on_host "$follower" sed -i /banana/d "$(settings_file)" && assert await 90 ctl "$leader" gates >"$hosts_work/gates.out" &&
         assert exits_with 0 ctl "$leader" rollout abort && assert for_each_host remove_hook break
 }
 
-# Upgrades each agent while its own member is restarting, each in a different phase, so that the rollout passes back
-# and forth between upgraded agents and the others. All of them get the same build. MixedVersionsSimulationTest covers
-# the values that only a newer agent writes.
+# Upgrades each agent while its own member is restarting, each in a different phase, so that the rollout runs on both
+# upgraded and not yet upgraded agents. The upgrade reinstalls the same build. MixedVersionsSimulationTest covers the
+# values that only a newer agent writes.
 scenario_rolling_agent_upgrade_during_rollout() {
     local phases=(stop start started) number=0 name other leases old_pid
     expected_down=("${cluster_hosts[@]}")
@@ -64,7 +64,7 @@ scenario_restart_if_required() {
 
 restart_pending_is() { ctl "$1" health >/dev/null && api "$1" /metrics | grep -qx "etcd_agent_restart_pending $2"; }
 
-# The user nobody cannot open the agent's socket, but has a client certificate for etcd.
+# The user "nobody" cannot open the agent's socket, but has a client certificate for etcd.
 scenario_forged_rollout_runs_no_hook() {
     local follower name command id value
     follower=$(first_follower)
@@ -156,12 +156,12 @@ scenario_data_directory_replaced() {
     assert on_host host2 systemctl stop etcd &&
         assert on_host host2 sh -c 'cd /var/lib && cp -a etcd etcd.copy && rm -rf etcd && mv etcd.copy etcd' &&
         assert on_host host2 systemctl start etcd && assert await_idle_cluster || return 1
-    # The refusal must be due to the live member, not the directory.
+    # The recovery must be refused because the member is alive, not because of the directory.
     assert exits_with 3 ctl host2 recover --dry-run && assert output_contains 'FAIL member-dead' && assert output_contains 'ok   data-directory' &&
         assert agent_was_restarted host2 "$old_pid"
 }
 
-# Only the agent's clock jumps: etcd is statically linked and uses the kernel's clock, which all hosts share.
+# Only the agent's clock jumps, because etcd is statically linked and uses the kernel's clock, which all hosts share.
 # libfaketime is not usable, because it makes every timed wait of the agent return immediately.
 scenario_clock_jump_during_restart() {
     local change
@@ -185,7 +185,7 @@ logged_out_of_memory() {
     [[ $lines = *OutOfMemoryError* ]] || fail "no OutOfMemoryError in the agent's log: $(grep -v '^ ' <<<"$lines" | tail -n 40)"
 }
 
-# Clients cannot exhaust the agent's heap, so this limits its address space and then makes it read a large value.
+# Clients cannot exhaust the agent's heap, so this test limits its address space and then requests a large value.
 scenario_agent_out_of_memory_during_restart() {
     local old_pid
     expected_down=(host1)
@@ -245,7 +245,7 @@ scenario_rolling_reboot_under_load() {
     assert boot_ids_changed "$old_boot_ids"
 }
 
-# If the host comes back without the agent's checkpoint, the agent cannot determine whether it rebooted. That must not
+# If the checkpoint is missing at boot, the agent cannot determine whether the host rebooted. This must not
 # cause a reboot loop.
 scenario_rollout_pauses_on_hanging_reboot() {
     local first other
@@ -277,8 +277,9 @@ rollout_waits_for_window() { api "$1" /v1/rollouts/current | grep -q 'Waiting fo
 install_reboot_hook() { expose_boot_id "$1" && on_host "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/; }
 remove_reboot_hook() { on_host "$1" rm /etc/etcd-agent/hooks.d/reboot; }
 
-# systemd-nspawn sets the boot ID with a bind mount, which a unit with a private /proc does not see. Once
-# /run/boot-id exists, the bind mount fails for privileged commands. Those may fail, because their work is done by then.
+# systemd-nspawn sets the boot ID with a bind mount, which is not visible in a unit with a private /proc. Once
+# /run/boot-id exists, the unit's bind mount fails for privileged commands. Those failures are ignored, because the
+# commands have already run once by then.
 expose_boot_id() {
     install -D -m 0644 /dev/stdin "$(host_root "$1")/usr/local/lib/systemd/system/etcd-agent.service.d/boot-id.conf" <<END
 [Service]
@@ -297,7 +298,7 @@ await_shutdown() { await 250 has_exited "$(cat "$hosts_work/$1/nspawn")" && rm -
 boot_ids() { local name; for name in "${cluster_hosts[@]}"; do on_host "$name" cat /proc/sys/kernel/random/boot_id; done; }
 boot_ids_changed() { [ -z "$(printf '%s\n' "$1" "$(boot_ids)" | sort | uniq -d)" ]; }
 
-# The first backup is due immediately, and so is a replacement for a corrupt latest backup.
+# A backup is due immediately if none exists or if the latest backup is corrupt.
 scenario_backup_rehearsal_and_corruption() {
     local name file
     for name in "${cluster_hosts[@]}"; do assert restart_agent_with "$name" Environment=ETCD_AGENT_BACKUP_INTERVAL=1d || return 1; done
@@ -333,8 +334,8 @@ corrupt_backup() {
     on_host "$1" sh -c 'printf X | dd of="$1" bs=1 seek=5000 conv=notrunc status=none' sh "$backup_directory/$2"
 }
 
-# The rebuild scenarios lose the quorum permanently, so overlapping outages and lost writes are expected. They check
-# the extent of the loss themselves.
+# The rebuild scenarios lose the quorum permanently, so overlapping outages and lost writes are expected. Each scenario
+# runs its own checks on the rebuilt cluster.
 scenario_rebuild_from_last_disk() {
     assert exits_with 3 ctl host1 rebuild --dry-run && assert output_contains 'The cluster has a quorum' &&
         assert destroy_disks "${cluster_hosts[@]:1}" && assert rebuild && assert loss_matches_reported_revision && assert restore_cluster_state
@@ -403,13 +404,13 @@ record_writes() {
 
 has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; }
 
-# rebuild OPTION…: runs the rebuild and the commands that it prints. The hosts crashed under load, so it may require an
-# override for lost writes.
+# rebuild OPTION…: runs the rebuild and the commands that it prints. The hosts crashed under load, so the rebuild may
+# require an override for lost writes.
 rebuild() {
     local name retry join
     if ! output=$(ctl host1 rebuild --confirm test --settle 0 "$@" 2>&1); then
         retry=$(sed -n 's/^.*[Tt]o proceed anyway: //p' <<<"$output")
-        [ -n "$retry" ] || fail "the refusal has no next command: $output" || return 1
+        [ -n "$retry" ] || fail "the refusal does not suggest a command: $output" || return 1
         exits_with 0 on_host host1 sh -c "$retry" </dev/null || return 1
     fi
     reported_revision=$(sed -n 's/.* restoring .* (revision \([0-9]*\), applied index .*/\1/p' <<<"$output")

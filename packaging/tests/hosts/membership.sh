@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Host scenarios that add, remove, replace and move members. Sourced after scenarios.sh, whose conventions apply. The
-# first scenario can start with one member. Each ends with three members, possibly on different hosts.
+# first scenario can start with one member. Each scenario ends with three members, possibly on different hosts.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
 scenario_grow_and_shrink() {
@@ -10,7 +10,7 @@ scenario_grow_and_shrink() {
         assert await_idle_cluster && assert verify_report || return 1
     done
     leader=$(leader_host)
-    assert exits_with 0 ctl "$leader" leave --yes && assert forget_member "$leader" && assert stays_out_of_service "$leader" &&
+    assert exits_with 0 ctl "$leader" leave --yes && assert forget_member "$leader" && assert etcd_stays_stopped "$leader" &&
         assert await_idle_cluster && assert verify_report "$leader" || return 1
     host_destroy "$leader"
     dead=$(first_follower)
@@ -59,9 +59,9 @@ scenario_change_address() {
 client_url() { printf 'https://%s:2379\n' "$(host_address "$1")"; }
 health_mentions() { [[ $(ctl "$1" health 2>&1) = *"$2"* ]]; }
 
-# create_spare_host [bootstrapped]: boots a host with an agent, and stores its name in $spare. Any start of its etcd
-# without data would form a cluster of one. With "bootstrapped", etcd has already done so with its default settings and
-# is still running, as after the installation of Debian's package.
+# create_spare_host [bootstrapped]: boots a host with an agent, and stores its name in $spare. Starting its etcd
+# without data would form a single-member cluster. With "bootstrapped", etcd is already running such a cluster with its
+# default settings, as it does after Debian's package is installed.
 create_spare_host() {
     local number
     for number in 1 2 3 4 5 6 7 8; do
@@ -94,8 +94,8 @@ forget_member() {
         fail "expected the members ${others[*]}: $(member_list)"
 }
 
-# Checks that etcd does not start on a host that has left, either manually or at boot.
-stays_out_of_service() {
+# Checks that etcd cannot be started, manually or at boot, on a host that has left the cluster.
+etcd_stays_stopped() {
     assert on_host "$1" test ! -e "$(data_directory)/member" && assert exits_with 3 on_host "$1" systemctl is-active etcd || return 1
     on_host_quietly "$1" systemctl start etcd
     assert exits_with 3 on_host "$1" systemctl is-active etcd && host_crash "$1" && assert host_start "$1" && assert await 60 has_booted "$1" &&

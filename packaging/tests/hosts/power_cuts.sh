@@ -28,7 +28,7 @@ scenario_power_cuts_during_recover() {
     assert was_cut_after_move && assert remove_cut_points "$victim"
 }
 
-# The new host may serve the cluster that its package bootstrapped, as long as it has that data.
+# The new host may serve the cluster that its etcd package bootstrapped until that cluster's data is moved away.
 scenario_power_cuts_during_join() {
     local old_members endpoint old_hosts=("${cluster_hosts[@]}")
     endpoint=$(client_url "${cluster_hosts[0]}")
@@ -44,7 +44,7 @@ scenario_power_cuts_during_join() {
         set_cluster_hosts "${old_hosts[@]}" "$spare"
         assert is_healthy_voter "$spare" && assert hashes_are_equal && assert await_idle_cluster || return 1
         [ "$cuts" -gt 0 ] || break
-        # Start over with a new host that keeps the list of cut points.
+        # Start over with a new host, and carry over the list of cut points.
         assert cp "$(host_root "$spare")$cut_points_file" "$hosts_work/cut-points" && assert discard_member "$spare" &&
             assert create_joining_host || return 1
         cat "$hosts_work/cut-points" >"$(host_root "$spare")$cut_points_file"
@@ -59,7 +59,7 @@ discard_member() {
 }
 
 # run_with_power_cuts HOST ARGUMENT…: runs etcd-agentctl, and cuts the power at each new cut point until the operation
-# has finished or is undone. Stores the number of cuts in $cuts.
+# has finished or has been undone. Stores the number of cuts in $cuts.
 run_with_power_cuts() {
     local name=$1 leader
     cuts=0
@@ -85,7 +85,7 @@ run_with_power_cuts() {
 is_at_cut_point_or() { is_at_cut_point "$1" || "${@:2}"; }
 is_at_cut_point() { [ -e "/proc/$(host_init_pid "$1")/root/run/etcd-agent/cut-point" ]; }
 
-# The agent accepts a new operation only once its crash recovery reports no more cleanup.
+# The agent accepts a new operation only when crash recovery has no pending cleanup.
 operation_has_ended() {
     ! grep -qs '^{[^{]*"state":"running"' "$(host_root "$1")/var/lib/etcd-agent/operation.json" &&
         api "$1" /metrics | grep -x 'etcd_agent_pending_work{.*"cleanup"} 0' >/dev/null
@@ -99,8 +99,8 @@ was_cut_after_move() { grep -q 'after the move' "$(host_root "$cut_host")$cut_po
 cut_points_file=/var/lib/etcd-agent/cut-points
 cut_points_drop_in=/etc/systemd/system/etcd-agent.service.d/cut-points.conf
 
-# At boot, the agent starts only after etcd has started or failed, so that it cannot hide an unsafe start by winning a
-# race.
+# At boot, the agent starts only after etcd has started or failed, so that a race between the two cannot hide an
+# unsafe start.
 install_cut_points() {
     local directory
     directory=$(host_root "$1")
@@ -113,7 +113,7 @@ phase=$(running_phase operation.json)
 case $1:$3 in
     before:*/operation.json)
         next=$(running_phase "$2")
-        # A cut before the result of an undo would only repeat the previous cut.
+        # Cutting the power before an undo's result is written would only repeat the previous cut.
         [ -n "$next" ] || [ "$phase" = cleanup ] || exit
         event="before the checkpoint of ${next:-the result}"
         ;;

@@ -19,8 +19,8 @@ leader_and_term() { etcdctl_with_long_timeout "$1" endpoint status -w json | sed
 has_applied() { [ "$(status_field "$1" raftAppliedIndex)" -ge "$2" ] 2>/dev/null; }
 
 # roll_back HOST [DIRECTORY…]: replaces the directories, by default /var/lib/etcd, with earlier copies, so that the
-# member loses entries that it has acknowledged. It panics on the next message from the leader, which still tracks those
-# entries. A new leader would not, so the leader must not change.
+# member loses entries that it has acknowledged. The member panics on the next message from the leader, which still
+# tracks those entries as replicated. A new leader would reset that state, so the leader must not change.
 roll_back() {
     local name=$1 directory initial_term leader
     shift
@@ -38,7 +38,7 @@ roll_back() {
     [ "$(leader_and_term "$leader")" = "$initial_term" ] || { log "the leader changed during the rollback"; return 1; }
 }
 
-# replace_directory HOST DIRECTORY REPLACEMENT: a mount point gets a new file system, like a volume that is restored.
+# replace_directory HOST DIRECTORY REPLACEMENT: simulates a volume restore if DIRECTORY is a mount point.
 replace_directory() {
     # shellcheck disable=SC2016 # expanded on the test host
     on_host "$1" sh -c 'if mountpoint -q "$1"; then

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
 # Host scenarios for behavior that depends on systemd, polkit, dpkg, a power failure or the native binary. Sourced after
-# agents.sh. test.sh runs them, and with --all also those in long.sh.
+# agents.sh. test.sh runs these scenarios by default. With --all, it also runs those in long.sh.
 #
 # Every scenario starts and ends with a healthy, idle cluster. It lists the members that go down in $expected_down.
-# test.sh checks that exactly those were down, never two at once, that no acknowledged write was lost, and that no
-# second cluster was served, other than $other_cluster_id.
+# test.sh checks that exactly those members were down, that no two were down at once, that no acknowledged write was
+# lost, and that no second cluster was observed, except for $other_cluster_id.
 # shellcheck disable=SC2034,SC2046,SC2086,SC2154 # variables are shared with test.sh; lease lists are split intentionally
 
 # Runs first, on hosts that have only etcd installed.
@@ -43,7 +43,7 @@ scenario_least_privilege() {
 # agent_can_write PATH: succeeds if the path is writable in the agent's mount namespace.
 agent_can_write() { on_host_quietly host1 sh -c "nsenter -m -t \$(systemctl show -P MainPID etcd-agent) test -w $1"; }
 
-# Runs a command as etcd's user, without a terminal to ask for a password.
+# Runs a command as etcd's user, without a terminal, so that it cannot prompt for a password.
 as_etcd() { on_host_quietly host1 setpriv --reuid etcd --regid etcd --clear-groups "$@"; }
 
 scenario_rolling_restart_under_load() {
@@ -159,7 +159,7 @@ scenario_recover_rolled_back_member() {
     assert roll_back "$victim" && assert exits_with 1 ctl "$victim" diagnose && assert output_contains rolled-back && assert output_contains 'etcd-agentctl recover' || return 1
     old_checksums=$(checksums "$victim" "$(data_directory)/member")
     assert exits_with 0 ctl "$victim" recover -y --reason 'disk rollback' || return 1
-    # The output has the command that deletes the old data.
+    # The output includes the command that deletes the old data.
     saved_data=$(sed -n 's/.*rm -r -- \([^ ]*\)$/\1/p' <<<"$output" | tail -n 1)
     assert [ "${saved_data#"$(data_directory)"*.removed-"$old_id"-}" != "$saved_data" ] || return 1
     assert on_host "$victim" test -s "$saved_data/snap/db" || return 1
@@ -172,11 +172,11 @@ scenario_recover_rolled_back_member() {
 # Prints the path of the agent's latest snapshot.
 latest_snapshot() { on_host "$1" find /var/lib/etcd-agent -name '*.db' -printf '%T@ %p\n' | sort -n | tail -n 1 | cut -d ' ' -f 2; }
 
-# Runs last. Removes the agents, one of them while its etcd is down.
+# Runs last. Removes the agent from all hosts, including one on which etcd is down.
 scenario_removal_and_purge_leave_etcd_running() {
     expected_down=(host3)
     final_check=cluster_is_healthy
-    # The restart command waits for an agent that never returns, so this scenario does not wait for it.
+    # Do not wait for the restart command, which keeps trying to reconnect to the removed agent.
     assert restart_until_breakpoint host3 hook && assert for_each_host remove_agent &&
         assert await 60 member_is_healthy host3 && assert clear_breakpoint host3 && assert for_each_host purge_agent
 }

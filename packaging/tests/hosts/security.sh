@@ -46,7 +46,7 @@ scenario_checks_run_as_etcd_user() {
     assert as_root rm "$config" && remove_drop_ins host1 etcd.service &&
         assert exits_with 0 as_root /usr/lib/etcd-agent/etcd-agent-adapt && assert exits_with 0 as_root etcd-agent --check-start || return 1
 
-    # The rescue timer must still see a setting that only root can read.
+    # The rescue service's check must still detect a setting that only root can read.
     write_root_file /etc/etcd-private.env 0600 ETCD_FORCE_NEW_CLUSTER=true
     assert add_drop_in host1 etcd.service '[Service]' EnvironmentFile=/etc/etcd-private.env &&
         assert exits_with 3 as_root etcd-agent --check-start && assert output_contains ETCD_FORCE_NEW_CLUSTER &&
@@ -70,7 +70,7 @@ run_in_terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$@" <
 scenario_snapshot_cannot_be_redirected() {
     write_root_file /root/victim 0600 "$secret"
     # Replaces each new temporary file with a link, until root creates the file "stop". The system calls are inotify_init
-    # and inotify_add_watch. The high priority wins the race on a busy machine.
+    # and inotify_add_watch. The process needs a high priority to win the race on a busy machine.
     run_in_background as_root nice -n -20 setpriv --reuid etcd --regid etcd --clear-groups perl -e 'chdir "/var/lib/etcd";
         open(my $events, "<&=", syscall(253)) or die $!;
         syscall(254, fileno $events, my $directory = ".", 0x100);
@@ -92,8 +92,8 @@ scenario_hook_units_check_owner() {
         assert hook_runs "$type@marker" && assert as_root mv "$directory/marker" "$directory/marker.dpkg-old" &&
             assert hook_is_refused "$type@marker.dpkg-old" && assert as_root ln -s marker.dpkg-old "$directory/marker" &&
             assert hook_is_refused "$type@marker" && assert as_root mv "$directory/marker.dpkg-old" "$directory/marker" &&
-            assert refused_while_owned "$type@marker" "$directory/marker" && assert refused_while_owned "$type@marker" "$directory" &&
-            assert refused_while_owned "$type@marker" /etc/etcd-agent && assert as_root chmod g+w "$directory/marker" &&
+            assert hook_is_refused_if_etcd_owns "$type@marker" "$directory/marker" && assert hook_is_refused_if_etcd_owns "$type@marker" "$directory" &&
+            assert hook_is_refused_if_etcd_owns "$type@marker" /etc/etcd-agent && assert as_root chmod g+w "$directory/marker" &&
             assert hook_is_refused "$type@marker" && assert as_root rm "$directory/marker" || return 1
     done
 }
@@ -107,8 +107,8 @@ hook_runs() {
 
 hook_is_refused() { ! hook_runs "$1"; }
 
-# refused_while_owned TYPE@NAME PATH
-refused_while_owned() { as_root chown etcd "$2" && hook_is_refused "$1" && as_root chown root "$2"; }
+# hook_is_refused_if_etcd_owns TYPE@NAME PATH
+hook_is_refused_if_etcd_owns() { as_root chown etcd "$2" && hook_is_refused "$1" && as_root chown root "$2"; }
 
 # The agent and its children are in the group systemd-journal. Opening "environ" requires the same credentials as
 # tracing, but is not restricted by Yama.
@@ -168,11 +168,11 @@ scenario_rehearsal_runs_as_etcd_user() {
     assert output_contains $'Uid:\t'"$(as_root id -u etcd)" && assert output_contains $'CapBnd:\t0000000000000000'
 }
 
-# configure_rehearsal [LINE…]: at its normal priority, the rehearsal would starve on a busy machine.
+# configure_rehearsal [LINE…]: raises the rehearsal's priority, so that it does not starve on a busy machine.
 configure_rehearsal() { add_drop_in host1 etcd-agent-backup@rehearsal.service '[Service]' Nice=0 CPUWeight=100 "$@"; }
 
 # Starts the rehearsal as etcd's user. Stores its exit status in $exit_status, and its journal in $output. The agent
-# is stopped meanwhile, because it would stop the unit too.
+# is stopped during the run, because it could otherwise stop the unit.
 run_rehearsal() {
     local unit=etcd-agent-backup@rehearsal.service
     as_root systemctl stop etcd-agent

@@ -16,12 +16,12 @@ threads every five minutes.
   --faults   run rollouts back to back with random faults: agents are killed or frozen for up to 80 s, and hosts are
              partitioned for up to 40 s
 
-Exits with 0 if every rollout finished, the cluster is healthy afterwards, no two members were down at once, and no
+Exits with 0 if every rollout finished, the cluster is healthy afterward, no two members were down at once, and no
 acknowledged write was lost.
 END
 }
 
-# Runs a rollout to completion. Resumes it, like an operator, if it pauses because an agent was unavailable.
+# Runs a rollout to completion. If it pauses because an agent was unavailable, resumes it as an operator would.
 run_rollout() {
     local name deadline=$((SECONDS + 600)) submitted=
     while [ "$SECONDS" -lt "$deadline" ]; do

@@ -28,8 +28,8 @@ layout-dependent scenarios, even with --all (about 3 minutes). The installation 
   --limit MINUTES  timeout of the whole run; scenarios not run by then fail; the default is 40
   --list           only print the names of the scenarios
 
-Exits with 0 if all scenarios passed. A failed scenario prints the reason and the state of the hosts, which are then
-recreated.
+Exits with 0 if all scenarios passed. If a scenario fails, the reason and the state of the hosts are printed, and the
+hosts are recreated.
 END_OF_USAGE
 }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Host scenarios that upgrade etcd. Sourced after long.sh, whose conventions apply. Each pitfall is first reproduced
-# with etcd alone, then refused by the agent, and then fixed as the error message suggests.
+# Host scenarios that upgrade etcd. Sourced after long.sh, whose conventions apply. For each known upgrade problem,
+# a scenario reproduces it with plain etcd, checks that the agent refuses the upgrade, and applies the suggested fix.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
 # Debian's 3.5.16 is too old to be upgraded to 3.6.
@@ -24,8 +24,8 @@ scenario_upgrade_through_all_versions() {
     assert start_from 3.4 && assert provide_archives 3.6 3.7 && assert provide_packages "$recent_3_5" || return 1
     assert plain_etcd_fails_on_skipped_version && assert upgrade_is_refused 3.6 'would skip a minor version' || return 1
 
-    # After an outage the observer requests /health, which etcd 3.4 logs as a v2 request. A snapshot must cover those
-    # before 3.6.
+    # After an outage, the observer requests /health, which etcd 3.4 logs as a v2 request. A snapshot must cover these
+    # requests before the upgrade to 3.6.
     assert for_each_host append_setting ETCD_SNAPSHOT_COUNT=50 && assert upgrade_to "$recent_3_5" install-etcd-package || return 1
     assert exits_with 0 on_host host1 journalctl -u 'etcd-agent-hook@*' && assert output_contains 'policy-rc.d returned 101' &&
         assert [ ! -e "$(host_root host1)/usr/sbin/policy-rc.d" ] || return 1
@@ -71,7 +71,7 @@ scenario_upgrade_refuses_v2_data_and_hidden_learners() {
     assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 && assert upgrade_to 3.6
 }
 
-# The hook works on the first member, and dies on the second after it has removed etcd.
+# The hook succeeds on the first member, and fails on the second after deleting the etcd binary.
 scenario_upgrade_with_hook_that_fails_halfway() {
     local old first
     assert start_from 3.6 && assert provide_archives 3.6 3.7 || return 1
@@ -88,12 +88,12 @@ archive_hook=/etc/etcd-agent/hooks.d/install-etcd-archive
 release() { etcd_version "$(etcd_directory "$1")"; }
 running_version() { etcdctl_with_long_timeout "$1" endpoint status -w json | sed -n 's/.*"version":"\([0-9.]*\)".*/\1/p'; }
 
-# start_from VERSION: recreates the hosts unless the previous scenario has ended with that version.
+# start_from VERSION: recreates the hosts unless all members already run that version.
 start_from() {
     all_members_run "$(release "$1")" || { etcd_binaries=$(etcd_directory "$1") && recreate_hosts && collect_report; }
 }
 
-# provide_archives VERSION…: gives each host the example hook, the cluster key and these archives.
+# provide_archives VERSION…: installs the example hook, the cluster key and these archives on each host.
 provide_archives() {
     local version directory archive name
     for version; do
@@ -108,8 +108,8 @@ provide_archives() {
     done
 }
 
-# provide_packages RELEASE: gives each host the example hook and an apt repository. It contains Debian's packages, with
-# their maintainer scripts, but with the binaries of this release.
+# provide_packages RELEASE: installs the example hook and an apt repository on each host. The repository contains
+# Debian's packages with their original maintainer scripts and the binaries of this release.
 provide_packages() {
     local repository=$hosts_work/repository info=$hosts_base/var/lib/dpkg/info tree package file
     rm -rf "$repository" && mkdir "$repository" || return 1
@@ -161,14 +161,14 @@ all_members_run() {
 # upgrade VERSION [HOOK]
 upgrade() { await_idle_cluster && ctl host1 upgrade "$(release "$1")" --hook "${2:-${archive_hook##*/}}" --yes --settle 0; }
 
-# upgrade_to VERSION [HOOK]: the upgrade must succeed and report a valid backup.
+# upgrade_to VERSION [HOOK]: asserts that the upgrade succeeds and reports a valid backup.
 upgrade_to() {
     local previous
     previous=$(running_version host1)
     expected_down=("${cluster_hosts[@]}")
     exits_with 0 upgrade "$@" && log "$output" && output_contains "the cluster version is ${1:0:3}." || return 1
     [ "${previous:0:3}" = "${1:0:3}" ] || output_contains '[point of no return]' || return 1
-    [[ $output =~ Backup\ on\ ([a-z0-9]+):\ (/[^[:space:]]+) ]] || fail "no backup is named" || return 1
+    [[ $output =~ Backup\ on\ ([a-z0-9]+):\ (/[^[:space:]]+) ]] || fail "the output names no backup" || return 1
     exits_with 0 ctl "${BASH_REMATCH[1]}" db check --file "${BASH_REMATCH[2]}" && assert all_members_run "$(release "$1")"
 }
 
@@ -181,11 +181,11 @@ upgrade_is_refused() {
     [ "$(etcd_pids)" = "$pids" ] || fail "a member was stopped"
 }
 
-# plain_etcd_fails HOST VERSION TEXT [FLAG…]: starts that version on a copy of the member's data. It has no
+# plain_etcd_fails HOST VERSION TEXT [FLAG…]: starts that version on a copy of the member's data. The process has no
 # certificates, so it cannot reach the cluster.
 plain_etcd_fails() {
     local copy=$hosts_work/copy
-    # The WAL comes last, because it must not be older than the database file.
+    # Copy the WAL last, because it must not be older than the database file.
     rm -rf "$copy" && mkdir "$copy" && on_host "$1" tar -cS --warning=none -C "$(data_directory)" member/snap member/wal | tar -x -C "$copy"
     output=$(run_on_bridge timeout 60 "$(etcd_directory "$2")/etcd" --data-dir "$copy" --listen-peer-urls http://127.0.0.1:0 \
         --listen-client-urls http://127.0.0.1:0 --advertise-client-urls http://127.0.0.1:0 "${@:4}" 2>&1)
@@ -193,7 +193,7 @@ plain_etcd_fails() {
     output_contains "$3" && log "etcd $2: ${output:0:200}"
 }
 
-# In a separate two-member cluster, a member that goes from 3.4 to 3.6 makes the other one panic.
+# In a separate two-member cluster, upgrading one member from 3.4 to 3.6 makes the other member panic.
 plain_etcd_fails_on_skipped_version() {
     local old new status=0
     rm -rf "$hosts_work"/plain*
@@ -233,11 +233,11 @@ faulty_hook_pauses() {
 run_suggested() {
     local command
     command=$(ctl "$1" rollout | sed -n "s/.*$2[^:]*: //p")
-    [ -n "$command" ] || fail "no step is suggested $2" || return 1
+    [ -n "$command" ] || fail "the rollout status suggests no command for '$2'" || return 1
     exits_with 0 on_host "$1" sh -c "$command${3:+ $3}"
 }
 
-# reinstall_on HOST VERSION: brings back a member that is down.
+# reinstall_on HOST VERSION: reinstalls that version on a failed member and waits for the member to recover.
 reinstall_on() {
     run_suggested "$1" "To reinstall $2" && { await 20 member_is_healthy "$1" || run_suggested "$1" 'If etcd is still down afterward'; } &&
         await 60 has_no_disruption
