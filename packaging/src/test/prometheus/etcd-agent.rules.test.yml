@@ -1,6 +1,8 @@
 # Every alert has at least one firing and one non-firing case, checked against the ALERTS series.
 rule_files: [../../../packages/prometheus/etcd-agent.rules.yml]
 evaluation_interval: 1m
+# Without this list, promtool evaluates the groups in random order. Symptoms come before their causes, as the worst case.
+group_eval_order: [etcd-operations, etcd-backups, etcd-space, etcd-agent, etcd-cluster]
 tests:
   - name: 'EtcdAgentDown: scrapes fail for longer than an agent restart takes'
     interval: 1m

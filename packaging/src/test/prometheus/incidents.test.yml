@@ -2,6 +2,8 @@
 # samples count all alerts that have fired at any time, so an alert that fires only briefly fails the test too.
 rule_files: [../../../packages/prometheus/etcd-agent.rules.yml]
 evaluation_interval: 1m
+# Without this list, promtool evaluates the groups in random order. Symptoms come before their causes, as the worst case.
+group_eval_order: [etcd-operations, etcd-backups, etcd-space, etcd-agent, etcd-cluster]
 tests:
   - name: All hosts of one of two clusters are lost
     interval: 1m
