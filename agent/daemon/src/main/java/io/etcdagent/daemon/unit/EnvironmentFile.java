@@ -18,6 +18,9 @@ import java.util.regex.Pattern;
  * <p>Comments start with {@code #} or {@code ;}. A trailing backslash continues the line. Quotes are recognized only at
  * the start of a value, variables are not expanded, the last assignment wins, and invalid lines are ignored. Unlike in
  * systemd, an unterminated quote is an error.
+ *
+ * <p>Before version 254, systemd also continues a comment that ends in a backslash. A file whose variables depend on
+ * this difference is rejected.
  */
 public final class EnvironmentFile {
 
@@ -28,11 +31,13 @@ public final class EnvironmentFile {
 
     private final Path file;
     private final String content;
+    private final boolean continueComments;
     private int position;
 
-    private EnvironmentFile(Path file, String content) {
+    private EnvironmentFile(Path file, String content, boolean continueComments) {
         this.file = file;
         this.content = content;
+        this.continueComments = continueComments;
     }
 
     /**
@@ -41,11 +46,21 @@ public final class EnvironmentFile {
      * @throws IOException if the file is unreadable or malformed; the message includes the file and line
      */
     public static Map<String, String> read(Path file) throws IOException {
+        String content;
         try {
-            return new EnvironmentFile(file, Files.readString(file)).parse();
+            content = Files.readString(file);
         } catch (CharacterCodingException e) {
             throw new IOException(file + " is not UTF-8", e);
         }
+        Map<String, String> variables = new EnvironmentFile(file, content, false).parse();
+        Map<String, String> beforeSystemd254 = new EnvironmentFile(file, content, true).parse();
+        for (String name : variables.keySet()) {
+            if (!variables.get(name).equals(beforeSystemd254.get(name))) {
+                throw new IOException(file + ": the value of " + name + " depends on the systemd version, because it"
+                        + " follows a comment that ends in a backslash. Remove the backslash, or comment out both lines");
+            }
+        }
+        return variables;
     }
 
     /**
@@ -103,7 +118,7 @@ public final class EnvironmentFile {
         skip(BLANKS + LINE_ENDS);
         while (position < content.length()) {
             if (isAtAnyOf("#;")) {
-                readUnquoted();
+                skipComment();
             } else {
                 int start = position;
                 while (!isAtLineEnd() && !isAtAnyOf("=")) {
@@ -120,6 +135,15 @@ public final class EnvironmentFile {
             skip(BLANKS + LINE_ENDS);
         }
         return Collections.unmodifiableMap(variables);
+    }
+
+    private void skipComment() {
+        if (continueComments) {
+            readUnquoted();
+        }
+        while (!isAtLineEnd()) {
+            position++;
+        }
     }
 
     /** Reads any number of quoted parts, followed by an optional unquoted part. */

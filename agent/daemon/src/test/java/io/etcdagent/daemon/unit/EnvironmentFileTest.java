@@ -65,9 +65,16 @@ class EnvironmentFileTest {
     @Test
     void read_commentsAndInvalidLines_areIgnored() throws Exception {
         assertEquals(Map.of("A", "", "B", "", "C", "c"), read("A=\nB=   \nC=c"));
-        assertEquals(Map.of("C", "c"), read("# A=a\\\nB=b\n; D=d\nC=c\n"), "a comment continues after a backslash");
+        assertEquals(Map.of("C", "c"), read("# A=a\\\n# B=b\\\n  b\n; D=d\nC=c\n"));
         assertEquals(Map.of("A", "a", "B", "b"), read("A=a\r\nB=b\r\n"));
         assertEquals(Map.of("A", "a"), read("invalid\nexport B=b\n2C=c\nA=a\n=d\n"));
+    }
+
+    @Test
+    void read_assignmentAfterCommentWithBackslash_isRejected() throws Exception {
+        assertThrows(IOException.class, () -> read("# A=a\\\nB=b\n"));
+        assertThrows(IOException.class, () -> read("B=a\n; A=a\\\nB=b\n"));
+        assertEquals(Map.of("B", "c"), read("# A=a\\\nB=b\nB=c\n"), "both interpretations agree");
     }
 
     @Test
