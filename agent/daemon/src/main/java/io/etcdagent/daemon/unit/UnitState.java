@@ -71,7 +71,7 @@ public record UnitState(
     /** Describes the automatic restarts since the last explicit start, or returns empty if there were none. */
     public Optional<String> describeRestarts() {
         if (isAutoRestarting() || (restarts > 0 && !isActive())) {
-            String lastExit = (result.equals("signal") ? "signal " : "status ") + exitStatus;
+            String lastExit = (isKilledBySignal() ? "signal " : "status ") + exitStatus;
             return Optional.of("etcd is in a restart loop (restarts: " + restarts + ", last exit: " + lastExit
                     + ", result: " + result + ")" + (exitStatus == 0 ? ", which is typical of a removed member" : ""));
         }
@@ -79,6 +79,10 @@ public record UnitState(
             return Optional.of("etcd was restarted automatically (restarts: " + restarts + ")");
         }
         return Optional.empty();
+    }
+
+    private boolean isKilledBySignal() {
+        return result.equals("signal") || result.equals("core-dump");
     }
 
     /** Returns true only if no etcd process can be running. */
