@@ -106,6 +106,11 @@ final class AgentOptions {
         }
     }
 
+    /** Returns the agent that {@code --host} selects. Unlike ETCD_AGENTCTL_HOST, it applies to one command only. */
+    Optional<String> hostOption() {
+        return Optional.ofNullable(host);
+    }
+
     private String require(@Nullable String value, String option, String variable) throws CommandException {
         return Optional.ofNullable(value)
                 .or(() -> variable(variable))

@@ -113,6 +113,13 @@ final class EtcdAgentCtl {
     AgentClient agent() throws CommandException {
         if (agent == null) {
             agent = new AgentClient(agentOptions.transport(), timeout);
+            // A suggested command that is pasted into the same shell would be sent to a different agent.
+            if (terminal.interactive()) {
+                agentOptions
+                        .hostOption()
+                        .ifPresent(host -> terminal.printError(
+                                "Any suggested commands apply to " + host + ". Run them on that host."));
+            }
         }
         return agent;
     }

@@ -49,6 +49,20 @@ final class RemoteCtlTest extends CtlFixture {
         }
     }
 
+    @Test
+    void host_onTerminal_printsWhereSuggestedCommandsApply() throws Exception {
+        try (FakeTlsAgent agent =
+                new FakeTlsAgent(server, ca.certificateFile(), FakeAgent.json(ResponseFixtures.healthyReport()))) {
+            String address = "127.0.0.1:" + agent.port();
+            setVariables(address);
+            assertEquals("", ctl("health", "--host", address).err(), "scripts get no reminder");
+
+            input = "";
+            assertEquals("", ctl("health").err(), "the variables also apply to the next command");
+            assertTrue(ctl("health", "--host", address).err().contains(address));
+        }
+    }
+
     private void setVariables(String host) {
         environment.put("ETCD_AGENTCTL_HOST", host);
         environment.put("ETCD_AGENTCTL_CERT", client.cert().toString());

@@ -56,8 +56,9 @@ public final class EnvironmentFile {
         Map<String, String> beforeSystemd254 = new EnvironmentFile(file, content, true).parse();
         for (String name : variables.keySet()) {
             if (!variables.get(name).equals(beforeSystemd254.get(name))) {
-                throw new IOException(file + ": the value of " + name + " depends on the systemd version, because it"
-                        + " follows a comment that ends in a backslash. Remove the backslash, or comment out both lines");
+                throw new IOException(
+                        file + ": the value of " + name + " depends on the systemd version, because it"
+                                + " follows a comment that ends in a backslash. Remove the backslash, or comment out both lines");
             }
         }
         return variables;
