@@ -194,6 +194,7 @@ under a lock in etcd. Installing, upgrading or removing this package never stops
                   </requires>
                   <recommends>
                     <recommend>polkit</recommend>
+                    <recommend>openssl-libs</recommend>
                   </recommends>
                   <defaultRuleset>modes</defaultRuleset>
                   <!-- The same file modes as in tree.sh. -->

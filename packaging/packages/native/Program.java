@@ -17,7 +17,13 @@ final class Program {
     private static final long MIB = 1 << 20;
 
     public static void main(String[] args) throws Exception {
-        if (ProcessProperties.getArgumentVectorProgramName().endsWith("ctl")) {
+        String name = ProcessProperties.getArgumentVectorProgramName();
+        if (name.endsWith("crypto-self-test")) {
+            initializeRuntime(3 * MIB);
+            CryptoSelfTest.main(args);
+            return;
+        }
+        if (name.endsWith("ctl")) {
             // etcd-agentctl needs a large heap, because it keeps all keys of a database file in memory.
             RuntimeOptions.set("MaximumHeapSizePercent", 25);
             initializeRuntime(32 * MIB);

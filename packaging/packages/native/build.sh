@@ -60,12 +60,14 @@ compile() {
         fetch_builder
         builder_options >"$work/builder.options"
         build_jvm_stubs
-        test_crypto
         compile_java
         run_builder
         check_binary
+        check_crypto
     ) >"$work/log" 2>&1 &
     wait $! || { tail -n 40 "$work/log" >&2; die "the native build failed"; }
+    # Keep the symbols of the latest build, for profiling.
+    cp "$work/out/etcd-agent" "$cache/native/etcd-agent.debug"
     strip "$work/out/etcd-agent"
     find "$work/out" -mindepth 1 ! -name etcd-agent ! -name '*.so' -delete
     mv "$work/out" "$1"
@@ -144,8 +146,8 @@ build_jvm_stubs() {
         } >"$c_dir/include/${cpu%.*}cpufeatures.h"
     done
     cc -O2 -fPIC -I"$here/include" -I"$c_dir/include" -c "$here/image.c" -o "$c_dir/image.o"
-    cc -O2 -fPIC -c "$here/crypto.c" -o "$c_dir/crypto.o"
-    ar rcs "$c_dir/liblibchelper.a" "$c_dir/image.o" "$c_dir/crypto.o"
+    cc -O2 -fPIC -c "$here/libcrypto.c" -o "$c_dir/libcrypto.o"
+    ar rcs "$c_dir/liblibchelper.a" "$c_dir/image.o" "$c_dir/libcrypto.o"
     # The builder requires this archive. It is empty, because liblibchelper.a already defines the functions.
     ar rcs "$c_dir/libjvm.a"
     for library in "${jdk_libraries[@]}" "${builder_libraries[@]}"; do
@@ -154,18 +156,12 @@ build_jvm_stubs() {
     done
 }
 
-test_crypto() {
-    cc -shared "$work/c/crypto.o" -o "$work/c/libcrypto-test.so"
-    "$jdk/bin/java" --enable-native-access=ALL-UNNAMED --add-opens java.base/sun.security.provider=ALL-UNNAMED \
-        --add-opens java.base/com.sun.crypto.provider=ALL-UNNAMED "$here/CryptoTest.java" "$work/c/libcrypto-test.so"
-}
-
 compile_java() {
     # Ship Netty's native library next to the binary. From a jar, it would have to be extracted at every start.
     unzip -q -o -j "$jars"/netty-transport-native-epoll-*-linux-x86_64.jar 'META-INF/native/*.so' -d "$work/out"
     strip --strip-unneeded "$work"/out/libnetty*.so
     class_path=$(find "$jars" -name '*.jar' ! -name '*-linux-x86_64.jar' | sort | paste -sd:)
-    "$jdk/bin/javac" -d "$work/classes" -cp "$class_path:$modules" "$here/Program.java" "$here/Crypto.java"
+    "$jdk/bin/javac" -d "$work/classes" -cp "$class_path:$modules" "$here"/{Program,Libcrypto,CryptoSelfTest}.java
     "$jdk/bin/javac" -d "$work/patch" --patch-module "org.graalvm.nativeimage.builder=$here" --module-path "$modules:$compiler" "$here/ProgressReporterCHelper.java"
 }
 
@@ -181,7 +177,7 @@ run_builder() {
         -H:CLibraryPath="$work/c,$here" -H:ImageBuildID=00000000-0000-4000-8000-000000000000 \
         -H:FallbackThreshold=0 -H:+UnlockExperimentalVMOptions "${linker_options[@]}" \
         -H:Features="Program\$Reflection" -H:Optimize=s -H:MicroArchitecture=compatibility -H:-UseContainerSupport -H:-ParseRuntimeOptions \
-        -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(library_options)
+        -H:-DeleteLocalSymbols -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(library_options)
 }
 
 # Checks that the native binary has every command and option, by comparing its completion script with that of the JVM.
@@ -189,6 +185,19 @@ run_builder() {
 check_binary() {
     ln -s etcd-agent "$work/out/etcd-agentctl"
     diff <("$work/out/etcd-agentctl" completion) <("$jdk/bin/java" -cp "$class_path" io.etcdagent.ctl.Main completion)
+}
+
+# Checks that the binary's SHA-256 and AES-GCM give the same results as the JVM's: with this machine's libcrypto, with
+# one whose configuration provides no algorithms, and with one that lacks the functions.
+check_crypto() {
+    local setting
+    ln -s etcd-agent "$work/out/crypto-self-test"
+    "$jdk/bin/java" -cp "$work/classes:$class_path" CryptoSelfTest >"$work/crypto.expected"
+    printf '%s\n' 'openssl_conf = init' '[init]' 'providers = providers' '[providers]' 'null = null' '[null]' 'activate = 1' >"$work/openssl.cnf"
+    cc -shared -x c /dev/null -o "$work/tmp/libcrypto.so.3"
+    for setting in OPENSSL_CONF=/dev/null "OPENSSL_CONF=$work/openssl.cnf" "LD_LIBRARY_PATH=$work/tmp"; do
+        env "$setting" "$work/out/crypto-self-test" | diff "$work/crypto.expected" -
+    done
 }
 
 # Translates the jars' META-INF/native-image settings into builder options. Classes are initialized at run time, so

@@ -24,10 +24,15 @@ public final class SnapshotChecksum {
     public SnapshotChecksum(long databaseBytes) {
         this.remainingBytes = databaseBytes;
         try {
-            this.digest = MessageDigest.getInstance("SHA-256");
+            this.digest = newDigest(databaseBytes);
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException("SHA-256 is not available", e);
         }
+    }
+
+    /** The native binary substitutes this method, to hash large databases with the host's libcrypto. */
+    static MessageDigest newDigest(long databaseBytes) throws NoSuchAlgorithmException {
+        return MessageDigest.getInstance("SHA-256");
     }
 
     /** Consumes the next chunk without changing the buffer's position. */
