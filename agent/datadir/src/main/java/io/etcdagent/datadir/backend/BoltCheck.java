@@ -53,7 +53,8 @@ public final class BoltCheck {
      */
     private static final int SECTOR_BYTES = 512;
 
-    private static final int DIGEST_CHUNK_BYTES = 1 << 20;
+    /** Small enough for the processor's cache. The native binary would also map new memory for each large array. */
+    private static final int DIGEST_CHUNK_BYTES = 64 << 10;
 
     private final BoltFile file;
     private final BoltFile.Meta meta;
