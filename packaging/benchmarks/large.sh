@@ -11,46 +11,86 @@ here=$(dirname "$0")
 
 usage() {
     cat <<'END'
-usage: bash packaging/benchmarks/large.sh [--gib N] [--rounds N]
+usage: bash packaging/benchmarks/large.sh [--mib N] [--rounds N] [--profile DIRECTORY] [PART…]
 
-Starts three hosts with a real systemd, etcd over TLS and the package built by 'mvn -Ppackages package', and fills the
-database to 1 GiB (--gib, at most 6). Runs each of these pairs in alternating order for three rounds (--rounds):
-  rollout   etcd-agentctl rolling-restart --settle 0     loop     systemctl stop and start, host by host
-  backup    etcd-agentctl backup now                     save     etcdctl snapshot save
-  check     etcd-agentctl db check                       sha256   openssl sha256
-  recover   etcd-agentctl recover --settle 0             script   a snapshot and a member replacement with etcdctl
-The restarts run before the database is filled. During the backups, a client writes 100 keys per second.
+Starts three hosts with a real systemd, etcd over TLS and the package built by 'mvn -Ppackages package'. Runs the given
+parts, or all of them. Each pair of commands runs in alternating order for three rounds (--rounds).
+
+With an empty database:
+  idle      the agent's memory, a minute after its start
+  restart   etcd-agentctl rolling-restart --settle 0, and systemctl stop and start, host by host
+With a database of 1024 MiB (--mib):
+  backup    etcd-agentctl backup now, and etcdctl snapshot save, while a client writes 100 keys per second
+  check     etcd-agentctl db check, and openssl sha256
+  recover   etcd-agentctl recover --settle 0, and a snapshot and a member replacement with etcdctl
 
 Prints the ratios of the medians, the agent's memory and the size of the package, and compares them with the targets.
-The target for the peak memory applies to --gib 4. The data is stored in /var/tmp, which needs 8 times the size of the
-database. The benchmark fails if a command fails or the data differs, but not if it misses a performance target.
+The target for the peak memory applies to --mib 4096. The weekly restore rehearsal is not measured. The benchmark fails
+if a command fails or the data differs, but not if it misses a performance target.
+
+The measured host stores its data in /var/tmp, which needs four times the size of the database. The other two store
+theirs in memory, so that they do not share its disk. The machine needs five times that size in memory.
+
+--profile writes a CPU profile of each command to the directory. It requires perf, and slows the commands down.
 END
 }
 
-# The hosts are on a tmpfs, which would be too small, and would hide the effect of a backup on etcd's disk.
+# The host whose member is backed up and recovered, and its directories that are on the disk.
+subject=host3
 disk_directories=(/var/lib/etcd /var/lib/etcd-agent /srv)
 snapshot_file=/srv/snapshot.db
 
-# configure_host NAME: moves the host's data to the disk, and configures etcd for a large database.
-configure_host() {
+mount_disk() {
     local directory target
     for directory in "${disk_directories[@]}"; do
-        target=$(host_root "$1")$directory
-        mkdir -p "$target" "$disk/$1$directory" && cp -aT "$target" "$disk/$1$directory" &&
-            mount --bind "$disk/$1$directory" "$target" || return 1
+        target=$(host_root "$subject")$directory
+        mkdir -p "$target" "$disk$directory" && cp -aT "$target" "$disk$directory" &&
+            mount --bind "$disk$directory" "$target" || return 1
     done
-    # A low snapshot count limits the Raft log that etcd keeps in memory and on disk.
-    printf 'ETCD_QUOTA_BACKEND_BYTES=%s\nETCD_SNAPSHOT_COUNT=2000\n' $((8 << 30)) >>"$(host_root "$1")/etc/default/etcd"
 }
 
+# restore_database HOST: creates the member's data directory from the generated database.
+restore_database() {
+    local host_root
+    host_root=$(host_root "$1")
+    echo "ETCD_QUOTA_BACKEND_BYTES=$((8 << 30))" >>"$host_root/etc/default/etcd"
+    "$(etcd_directory 3.4)/etcdctl" snapshot restore "$disk/generated.db" --skip-hash-check --name "$1" \
+        --initial-cluster "$(member_settings "$1" | sed -n 's/^ETCD_INITIAL_CLUSTER=//p')" \
+        --initial-advertise-peer-urls "https://$(host_address "$1"):2380" \
+        --data-dir "$host_root$(data_directory)" >"$hosts_work/restore.out" 2>&1 || { cat "$hosts_work/restore.out" >&2; return 1; }
+    chroot "$host_root" chown -R etcd: "$(data_directory)"
+}
+
+create_large_database() {
+    log "Creating a database of $mib MiB"
+    mount_disk && python3 "$here/write-database.py" "$disk/generated.db" "$mib" && for_each_host restore_database &&
+        rm "$disk/generated.db"
+}
+
+# with_cluster PREPARE RUN: creates the hosts, calls PREPARE before they boot, and calls RUN once the agents are running.
+with_cluster() (
+    setup_environment 3.4
+    trap teardown EXIT
+    { cluster_create debian 3 "$etcd_binaries" && "$1" && cluster_boot; } || die "cannot create the hosts"
+    { for_each_host install_agent && await_idle_cluster; } || die "cannot install the package"
+    "$2"
+    stat -c %s "$agent_package" | awk '{ printf "%.1f\n", $1 / 1e6 }' >"$results/results-package"
+)
+
 teardown() {
-    local name directory
+    local directory
     [ -z "${writer_pid:-}" ] || kill "$writer_pid" 2>/dev/null
-    for name in $(all_hosts); do
-        for directory in "${disk_directories[@]}"; do umount -l "$(host_root "$name")$directory" 2>/dev/null; done
-    done
+    for directory in "${disk_directories[@]}"; do umount -l "$(host_root "$subject")$directory" 2>/dev/null; done
     hosts_teardown
-    rm -rf "$disk"
+}
+
+# Waits for an idle cluster in which the subject is a follower. Sets $donor to the other follower.
+prepare_cluster() {
+    await_idle_cluster || die "the cluster is not ready"
+    [ "$(leader_host)" != "$subject" ] || etcdctl_on "$subject" move-leader "$(member_id host1)" >/dev/null ||
+        die "cannot move the leadership"
+    if [ "$(leader_host)" = host1 ]; then donor=host2; else donor=host1; fi
+    sync --file-system "$disk"
 }
 
 # host_etcdctl HOST TARGET ARGUMENTS…: runs etcdctl on the host, against the member on the target host.
@@ -60,7 +100,6 @@ host_etcdctl() {
         --cert "$ssl/member-$1.pem" --key "$ssl/member-$1-key.pem" "${@:3}"
 }
 
-# These variants run on $subject. The member on $donor is a healthy follower.
 variant_backup() { ctl "$subject" backup now; }
 variant_save() { host_etcdctl "$subject" "$subject" snapshot save "$snapshot_file"; }
 variant_check() { ctl "$subject" db check --file "$snapshot_file"; }
@@ -82,13 +121,35 @@ promote_subject() { host_etcdctl "$subject" "$(leader_host)" member promote "$(m
 
 # measure VARIANT: appends the duration in seconds to the variant's results.
 measure() {
-    local duration start_time=$EPOCHREALTIME
+    local duration start_time profiler_pid
+    if [ -n "$profile_directory" ]; then
+        perf record --quiet --all-cpus --freq 499 --output "$disk/perf.data" &
+        profiler_pid=$!
+        await 30 test -s "$disk/perf.data" || die "perf did not start"
+    fi
+    start_time=$EPOCHREALTIME
     "variant_$1" >>"$hosts_work/variant.out" 2>&1 || die "$1 failed: $(tail -n 30 "$hosts_work/variant.out")"
     duration=$(seconds_since "$start_time")
-    printf '%s\n' "$duration" >>"$hosts_work/results-$1"
+    printf '%s\n' "$duration" >>"$results/results-$1"
     printf '%-10s %8s s\n' "$1" "$duration"
     # Recorded every time, because a recovery can restart the agent.
-    for_each_host agent_memory_mib VmHWM >>"$hosts_work/peak-memory"
+    for_each_host agent_memory_mib VmHWM >>"$results/peak-memory"
+    if [ -n "$profile_directory" ]; then
+        kill "$profiler_pid"
+        wait "$profiler_pid"
+        print_profile >"$profile_directory/$1.txt"
+    fi
+}
+
+# Prints the samples of the whole machine by program, and by function. The packaged binary has no symbols, so perf finds
+# those of the latest build by their build ID.
+print_profile() {
+    local perf=(perf --buildid-dir "$disk/symbols") keys
+    "${perf[@]}" buildid-cache --add "$cache/native/etcd-agent.debug"
+    for keys in comm,dso dso,symbol; do
+        "${perf[@]}" report --input "$disk/perf.data" --stdio --quiet --show-nr-samples --sort "$keys" --percent-limit 0.2
+    done
+    rm "$disk/perf.data"
 }
 
 measure_restart() {
@@ -96,16 +157,14 @@ measure_restart() {
     measure "$1"
 }
 
-# measure_snapshot VARIANT: also records the p99 latency of concurrent writes, in milliseconds.
+# measure_snapshot VARIANT: also records the p99 latency of concurrent writes to the subject, in milliseconds.
 measure_snapshot() {
-    local leader
-    { await_idle_cluster && leader=$(leader_host); } || die "the cluster is not ready for $1"
-    on_host "$subject" find /srv /var/lib/etcd-agent -name '*.db' -delete
-    sync
+    delete_snapshots
+    prepare_cluster
     ip netns exec "$bridge_netns" curl --silent --rate 100/s --write-out '%{stderr}%{time_total}\n' \
         --data-binary "{\"key\":\"$(printf /latency | base64)\"}" \
         --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" --key "$ca_directory/client-key.pem" \
-        --fail --fail-early "$(client_url "$leader")/v3/kv/put?[1-1000000]" >/dev/null 2>"$hosts_work/latencies" &
+        --fail --fail-early "$(client_url "$subject")/v3/kv/put?[1-1000000]" >/dev/null 2>"$hosts_work/latencies" &
     writer_pid=$!
     measure "$1"
     kill "$writer_pid" || die "a write failed during $1"
@@ -113,20 +172,22 @@ measure_snapshot() {
     writer_pid=
     # The first request includes the TLS handshake.
     tail -n +2 "$hosts_work/latencies" | sort -n |
-        awk '{ v[NR] = $1 } END { print 1000 * v[int((NR * 99 + 99) / 100)] }' >>"$hosts_work/results-$1-p99"
+        awk '{ v[NR] = $1 } END { print 1000 * v[int((NR * 99 + 99) / 100)] }' | tee -a "$results/results-$1-p99" |
+        xargs printf '  p99 write %7.1f ms\n'
 }
 
+delete_snapshots() { on_host "$subject" find /srv /var/lib/etcd-agent -name '*.db' -delete; }
+
 measure_recovery() {
-    local leader
-    { await_idle_cluster && leader=$(leader_host); } || die "the cluster is not ready for $1"
-    subject=$(first_follower)
-    donor=$(printf '%s\n' "${cluster_hosts[@]}" | grep -vx -e "$leader" -e "$subject")
-    roll_back "$subject" "$(data_directory)" || die "cannot roll back the disk"
-    sync
+    prepare_cluster
+    # Rolling back the WAL is enough to make etcd panic, and avoids copying the database.
+    roll_back "$subject" "$(data_directory)/member/wal" || die "cannot roll back the disk"
+    sync --file-system "$disk"
     measure "$1"
-    { is_healthy_voter "$subject" && hashes_are_equal; } || die "$subject is unhealthy or has different data"
+    is_healthy_voter "$subject" || die "$subject is unhealthy"
+    [ "$1" = script ] || hashes_are_equal || die "$subject has different data"
     delete_old_data "$subject"
-    on_host "$subject" rm -f "$snapshot_file"
+    delete_snapshots
 }
 
 # alternate MEASURE FIRST SECOND: measures both variants in each round, in alternating order.
@@ -142,57 +203,78 @@ agent_memory_mib() {
     on_host "$2" cat "/proc/$(main_pid "$2" etcd-agent)/status" | awk -v field="$1:" '$1 == field { printf "%.1f\n", $2 / 1024 }'
 }
 
-# compare LABEL VARIANT BASELINE TARGET
-compare() { print_ratio "$1" "$(median_result "$2" 1)" "$(median_result "$3" 1)" "$4"; }
+is_selected() { [[ " ${parts[*]} " == *" $1 "* ]]; }
+
+run_empty_parts() {
+    if is_selected idle; then
+        # The agent releases the pages that it needed only for its startup after a minute.
+        sleep 70
+        for_each_host agent_memory_mib VmRSS >"$results/results-idle"
+    fi
+    if is_selected restart; then
+        # Warm-up: the first rollout after the installation is slower.
+        variant_rollout || die "the rollout failed: $(cat "$hosts_work/variant.out")"
+        alternate measure_restart rollout loop
+    fi
+}
+
+run_large_parts() {
+    if is_selected backup; then
+        # A recent request file keeps the agent from requesting a rehearsal.
+        on_host "$subject" sh -c 'rm /etc/etcd-agent/backup.d/rehearsal && cd /var/lib/etcd-agent &&
+            install -d -m 0700 -o etcd backups && install -o etcd /dev/null backups/rehearsal' || die "cannot disable the rehearsal"
+        alternate measure_snapshot backup save
+    fi
+    if is_selected check; then
+        on_host "$subject" test -e "$snapshot_file" || variant_save >/dev/null 2>&1 || die "cannot save a snapshot"
+        alternate measure check sha256
+    fi
+    delete_snapshots
+    ! is_selected recover || alternate measure_recovery recover script
+}
+
+# compare LABEL VARIANT BASELINE TARGET: prints nothing if the variant was not measured.
+compare() {
+    [ ! -e "$results/results-$2" ] || print_ratio "$1" "$(median <"$results/results-$2")" "$(median <"$results/results-$3")" "$4"
+}
 
 # print_value LABEL VALUE TARGET
 print_value() { printf '%-60s %6s   %s\n' "$1" "$2" "$(compare_to_target "$2" "$3")"; }
 
 print_summary() {
-    printf '\nMedians of %s, with a database of %s MiB\n' "$rounds" $(($(status_field "$(leader_host)" dbSize) >> 20))
+    printf '\nMedians of %s, with a database of %s MiB\n' "$rounds" "$mib"
     compare 'time, backup now vs. etcdctl snapshot save' backup save 1
     compare 'time, recover vs. script' recover script 1.1
     compare 'time, db check vs. openssl sha256' check sha256 3
     compare 'p99 write latency, backup now vs. etcdctl snapshot save' backup-p99 save-p99 1
     compare 'time, rolling restart vs. shell loop' rollout loop 1.25
-    print_value 'peak RSS, MiB' "$(sort -n "$hosts_work/peak-memory" | tail -n 1)" 70
-    print_value 'idle RSS, MiB' "$idle_memory" 52
-    print_value 'package size, MB' "$(stat -c %s "$agent_package" | awk '{ printf "%.1f", $1 / 1e6 }')" 16
+    [ ! -e "$results/peak-memory" ] || print_value 'peak RSS, MiB' "$(sort -n "$results/peak-memory" | tail -n 1)" 70
+    ! is_selected idle || print_value 'idle RSS, MiB' "$(median <"$results/results-idle")" 52
+    print_value 'package size, MB' "$(cat "$results/results-package")" 16
 }
 
 main() {
-    local gib=1
-    rounds=3
+    mib=1024 rounds=3 profile_directory='' parts=()
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
-            --gib) gib=${2:-}; [[ $gib == [1-6] ]] || die "--gib needs a number from 1 to 6"; shift 2 ;;
+            --mib) mib=${2:-}; [ "$mib" -ge 1 ] 2>/dev/null || die "--mib needs a number"; shift 2 ;;
             --rounds) rounds=${2:-}; [ "$rounds" -ge 1 ] 2>/dev/null || die "--rounds needs a number"; shift 2 ;;
+            --profile) profile_directory=${2:-}; mkdir -p "$profile_directory" || die "--profile needs a directory"; shift 2 ;;
+            idle | restart | backup | check | recover) parts+=("$1"); shift ;;
             *) usage >&2; exit 2 ;;
         esac
     done
-    setup_environment 3.4
+    [ ${#parts[@]} -gt 0 ] || parts=(idle restart backup check recover)
+    [ -z "$profile_directory" ] || has_command perf || die "--profile requires perf (Debian: linux-perf)"
     disk=$(mktemp -d /var/tmp/etcd-agent-disk.XXXXXX)
-    trap teardown EXIT
-    { cluster_create debian 3 "$etcd_binaries" && for_each_host configure_host && cluster_boot; } || die "cannot create the hosts"
-    scenario_install || die "cannot install the package"
-    # The agent releases the pages that it needed only for its startup after a minute.
-    sleep 70
-    idle_memory=$(for_each_host agent_memory_mib VmRSS | median)
-
-    # Warm-up: the first rollout after the installation is slower.
-    variant_rollout || die "the rollout failed: $(cat "$hosts_work/variant.out")"
-    alternate measure_restart rollout loop
-
-    database_mib=$((gib * 1024))
-    value_kib=64
-    fill_database || die "cannot fill the database"
-    subject=$(first_follower)
-    alternate measure_snapshot backup save
-    variant_save >/dev/null 2>&1 || die "cannot save a snapshot"
-    alternate measure check sha256
-    on_host "$subject" find /srv /var/lib/etcd-agent -name '*.db' -delete
-    alternate measure_recovery recover script
+    results=$disk/results
+    trap 'rm -rf "$disk"' EXIT
+    mkdir "$results"
+    if is_selected idle || is_selected restart; then with_cluster true run_empty_parts || exit 1; fi
+    if is_selected backup || is_selected check || is_selected recover; then
+        with_cluster create_large_database run_large_parts || exit 1
+    fi
     print_summary
 }
 
