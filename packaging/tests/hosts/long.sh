@@ -91,7 +91,7 @@ scenario_forged_rollout_runs_no_hook() {
 forged_rollout_is_paused() {
     assert etcdctl_as_nobody "$1" put "/etcd-agent/rollouts/$2" "$3" &&
         assert etcdctl_as_nobody "$1" put /etcd-agent/rollouts/current "{\"version\":1,\"id\":\"$2\"}" &&
-        assert await 60 rollout_is "$1" paused && assert exits_with 0 ctl "$1" rollout && assert output_contains 'not authenticated by the cluster key' &&
+        assert await 60 rollout_is "$1" paused && assert exits_with 0 ctl "$1" rollout && assert output_contains 'not signed with the cluster key' &&
         assert exits_with 1 ctl "$1" rollout resume && assert exits_with 0 ctl "$1" rollout abort
 }
 

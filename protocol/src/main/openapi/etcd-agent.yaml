@@ -1218,7 +1218,7 @@ components:
         members:
           type: array
           items: { $ref: "#/components/schemas/MemberHealth" }
-        stale: { type: boolean, description: Whether the list is a cached copy because no member returned a current one. }
+        stale: { type: boolean, description: Whether the list is a cached copy because no member returned an up-to-date list. }
         ageMillis: { type: integer, format: int64 }
 
     NodeView:
@@ -1652,7 +1652,7 @@ components:
         time: { type: string, format: date-time }
         elapsedMillis: { type: integer, format: int64, description: Milliseconds since the operation started. }
         operation: { $ref: "#/components/schemas/OperationView" }
-        output: { type: string, description: "A line that a hook or etcd has written, prefixed with its source. Withheld without the role inspect." }
+        output: { type: string, description: "A line that a hook or etcd has written, prefixed with its source. Withheld without the inspect role." }
 
     RolloutRequest:
       type: object

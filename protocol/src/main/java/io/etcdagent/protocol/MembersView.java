@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The response to {@code GET /v1/members}.
  *
- * @param stale whether the list is a cached copy because no member returned a current one
+ * @param stale whether the list is a cached copy because no member returned an up-to-date list
  */
 @Json
 public record MembersView(@Nullable String clusterId, List<MemberHealth> members, boolean stale, long ageMillis) {}

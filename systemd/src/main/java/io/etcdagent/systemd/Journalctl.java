@@ -129,7 +129,7 @@ public final class Journalctl {
 
     private static SystemdException readFailure(String description, Command.Result result) {
         return new SystemdException(
-                "cannot read " + description + ", which requires root or the group systemd-journal (exit "
+                "cannot read " + description + ": access requires root or the systemd-journal group (exit "
                         + result.exitStatus() + ": " + result.firstErrorLine() + ")");
     }
 }

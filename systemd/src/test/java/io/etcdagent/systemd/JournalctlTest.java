@@ -145,7 +145,7 @@ class JournalctlTest {
 
         SystemdException e = assertThrows(SystemdException.class, follower::readNewLines);
 
-        assertTrue(String.valueOf(e.getMessage()).contains("the group systemd-journal"), e.getMessage());
+        assertTrue(String.valueOf(e.getMessage()).contains("the systemd-journal group"), e.getMessage());
         Files.delete(error);
         assertEquals(List.of("two"), follower.readNewLines());
     }

@@ -40,7 +40,7 @@ final class AcceptRollbackCommand implements Subcommand {
     private static List<String> format(AcceptedRollback result) {
         Notice notice = Notice.of("Accepted the current data of cluster " + result.clusterId() + " at revision "
                         + result.revision() + ".")
-                .withDetail("The other agents will apply this within a few seconds.");
+                .withDetail("The other agents will pick up the change within a few seconds.");
         if (result.abortedRollout() != null) {
             notice = notice.withDetail("Rollout " + result.abortedRollout() + " was aborted.");
         }

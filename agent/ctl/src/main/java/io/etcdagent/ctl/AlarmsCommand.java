@@ -57,7 +57,7 @@ class AlarmsCommand implements Subcommand {
     @Command(
             name = "clear",
             description = {
-                "Free space and clear a NOSPACE alarm",
+                "Reclaim space and clear a NOSPACE alarm",
                 "Compacts the keyspace, defragments the members one at a time, and disarms the alarm. Current values"
                         + " are kept, but older revisions are lost. Run this on one node only. If the agent is"
                         + " restarted before it finishes, run the command again.",

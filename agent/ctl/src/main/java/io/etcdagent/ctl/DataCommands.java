@@ -32,9 +32,7 @@ final class DataCommands {
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
 
-        @Option(
-                names = "--keys-only",
-                description = "Do not read values. Omits their sizes and, on etcd 3.7, the leases")
+        @Option(names = "--keys-only", description = "Do not read values. Sizes (and leases on etcd 3.7) are omitted")
         private boolean keysOnly;
 
         @Mixin
@@ -91,7 +89,7 @@ final class DataCommands {
             name = "prefixes",
             description = {
                 "Show the space used by each key prefix, largest first",
-                "In etcd, key prefixes are the closest equivalent to tables.",
+                "Keys are grouped by their slash-separated prefixes.",
                 "Old revisions are not counted. The IN USE column of 'etcd-agentctl members' includes them, and DB SIZE also"
                         + " includes free pages. To reclaim the space, run 'etcdctl compact', then 'etcd-agentctl defragment'."
             },
@@ -261,7 +259,7 @@ final class DataCommands {
                 throw usage("--raw cannot be used with -o json, which prints base64.");
             }
             if (raw && ctl.terminal().tty()) {
-                throw usage("--raw does not print to a terminal. Redirect the output to a file or a pipe.");
+                throw usage("--raw cannot write to a terminal. Redirect the output to a file or a pipe.");
             }
         }
     }

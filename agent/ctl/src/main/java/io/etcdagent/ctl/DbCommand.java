@@ -151,7 +151,7 @@ final class DbCommand {
                             .withNext(
                                     "To discard them (use a lower revision if clients still need them)",
                                     "etcdctl compact " + result.revision())
-                            .withNext("To reclaim the space afterwards", "etcd-agentctl defragment --cluster"),
+                            .withNext("To then reclaim the space", "etcd-agentctl defragment --cluster"),
                     Color.PLAIN);
         }
     }
@@ -310,7 +310,7 @@ final class DbCommand {
     @Command(
             name = "hash",
             description = "Print the key-value hash, as in etcdctl endpoint hashkv",
-            footer = "  etcd-agentctl db hash --rev 4711 --file etcd.db")
+            footer = "  etcd-agentctl db hash --rev 1200 --file etcd.db")
     final class DbHashCommand implements Subcommand {
 
         @Mixin

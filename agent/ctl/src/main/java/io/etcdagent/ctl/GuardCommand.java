@@ -12,8 +12,7 @@ import picocli.CommandLine.Option;
         description = {
             "Acquire the lock for a pending systemd job",
             "Once etcd-agent-guard.service is enabled, 'systemctl stop', 'systemctl restart' and reboots take one"
-                    + " member down at a time. The service runs this command while the job is pending, so you do not"
-                    + " need to. See THE GUARD in etcd-agent(8).",
+                    + " member down at a time. The service runs this command automatically while the job is pending. See THE GUARD in etcd-agent(8).",
             "The exit status is 0 if the job may proceed, 3 if it must be canceled, and 1 if it must wait."
         },
         footer = {"  systemctl enable --now etcd-agent-guard", "  etcd-agentctl reboot-lock guard --job restart"})

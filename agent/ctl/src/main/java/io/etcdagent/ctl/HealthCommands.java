@@ -50,7 +50,7 @@ final class HealthCommands {
             name = "health",
             description = {
                 "Show the health of the cluster and this node",
-                "Works without quorum. The first line reports the worst finding. The exit status is 0 if healthy, 5"
+                "Works without quorum. The first line reports the most severe problem. The exit status is 0 if healthy, 5"
                         + " if degraded, and 4 without quorum. Warnings do not affect it. -o classic prints the"
                         + " format of 'etcdctl cluster-health'. To change the warning thresholds, see"
                         + " ETCD_AGENT_WARN_* in etcd-agent(8)."
@@ -116,7 +116,7 @@ final class HealthCommands {
             if (view.stale()) {
                 lines.add(Color.YELLOW.apply("Warning: ") + "This list is "
                         + formatDuration(Duration.ofMillis(view.ageMillis()))
-                        + " old, because no member returned a current one.");
+                        + " old, because no member returned an up-to-date list.");
             }
             return lines;
         }

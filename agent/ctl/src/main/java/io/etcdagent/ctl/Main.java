@@ -136,7 +136,7 @@ public final class Main {
             name = "completion",
             description = {
                 "Print the completion script for bash and zsh",
-                "The packages install it for bash. For zsh, add the line below to ~/.zshrc."
+                "The packages enable it for bash. For zsh, add the line below to ~/.zshrc."
             },
             footer = "  source <(etcd-agentctl completion)")
     static final class CompletionCommand implements Subcommand {

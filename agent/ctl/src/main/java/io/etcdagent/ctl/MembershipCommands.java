@@ -38,9 +38,9 @@ final class MembershipCommands {
             name = "leave",
             description = {
                 "Remove the local member from the cluster",
-                "Transfers leadership, removes the member permanently, stops etcd and moves its data aside. Afterwards,"
-                        + " etcd exits on every start until this host joins a cluster again, so it cannot create a"
-                        + " new cluster by accident. Also use this to clean up a host whose member was already removed.",
+                "Transfers leadership, removes the member permanently, stops etcd and moves its data aside. etcd is then"
+                        + " blocked from starting until this host joins a cluster again, so it cannot create a new"
+                        + " cluster by accident. Also use this to clean up a host whose member was already removed.",
                 "Refused for the last voter, or if the remaining members would have no quorum.",
                 "Gates that can be overridden: others-healthy, no-alarm, caught-up."
             },

@@ -114,10 +114,10 @@ final class OperationCommands {
                 "Until you run 'start', no agent stops another member, and 'etcd-agentctl health' shows the reason"
                         + " on all nodes. If the host reboots, etcd may start automatically, but you must still run 'start' before another member can be restarted.",
                 "Before replacing the disk, run 'systemctl disable etcd', so that a reboot does not start etcd without"
-                        + " its data. Enable it again afterwards.",
+                        + " its data. Re-enable it when you are done.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum."
             },
-            footer = {"  etcd-agentctl stop --dry-run", "  etcd-agentctl stop --reason 'more memory'"})
+            footer = {"  etcd-agentctl stop --dry-run", "  etcd-agentctl stop --reason 'memory upgrade'"})
     static final class StopCommand extends StoppingCommand {
 
         @Override
@@ -194,7 +194,7 @@ final class OperationCommands {
             description = {
                 "Acquire the lock before rebooting this host",
                 "Waits for the restart lock and checks the gates, as 'restart' does. etcd keeps running until the"
-                        + " reboot stops it. The lock is released when the host is back and its member is healthy."
+                        + " reboot stops it. The lock is released once the host has rebooted and its member is healthy."
                         + " Until then, no other member is stopped.",
                 "Gates that can be overridden: no-alarm, no-learner-joining, caught-up, stable-quorum, settled."
             },
@@ -346,8 +346,8 @@ final class OperationCommands {
                         + " are missing from that data are lost. Run this on one node only: the one with the"
                         + " latest data. Then join the other nodes, one at a time, with the printed command."
                         + " Their old data is kept.",
-                "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by typing"
-                        + " the cluster name. To restore a backup into a healthy cluster, first stop etcd on the"
+                "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by typing the cluster name (see --confirm)."
+                        + " To restore a backup into a healthy cluster, first stop etcd on the"
                         + " other hosts.",
                 "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
                         + " the installed etcd is too old to support this.",

@@ -206,7 +206,7 @@ final class RolloutCommands {
             name = "watch",
             description = {
                 "Follow the rollout until it finishes or is paused",
-                "The exit status is 0 only if it succeeded."
+                "The exit status is 0 only if the rollout succeeded."
             },
             footer = "  etcd-agentctl rollout watch")
     static final class RolloutWatchCommand implements Subcommand {

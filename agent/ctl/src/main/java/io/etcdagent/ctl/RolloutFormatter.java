@@ -250,11 +250,18 @@ final class RolloutFormatter {
     }
 
     private static String formatRequest(RolloutView rollout) {
-        String options = prefixed(" --hook ", rollout.hook())
+        String options = formatHookOption(rollout.hook())
                 + (rollout.ifRequired() ? " --if-required" : "")
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
         return "Requested at " + rollout.createdAt() + " by " + rollout.requestedBy() + prefixed(" with", options)
                 + prefixed(", reason: ", rollout.reason());
+    }
+
+    private static String formatHookOption(@Nullable String hook) {
+        if (!OperationRequest.isRebootHook(hook)) {
+            return prefixed(" --hook ", hook);
+        }
+        return OperationRequest.REBOOT.equals(hook) ? " --reboot" : " --reboot --if-required";
     }
 
     private static List<String> formatMembers(RolloutView rollout, Instant now) {

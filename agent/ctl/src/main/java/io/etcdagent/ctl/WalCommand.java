@@ -28,8 +28,7 @@ import picocli.CommandLine.ScopeType;
         description = {
             "Read a member's write-ahead log without etcd",
             "The WAL is never modified, and can be read while etcd is running. The exit status is 1 if it is"
-                    + " corrupt. etcd repairs a torn last record automatically. Any other corruption prevents it"
-                    + " from starting."
+                    + " corrupt. etcd repairs a torn last record automatically. Any other corruption of the WAL prevents it from starting."
         },
         footer = "  etcd-agentctl wal summary --dir /var/lib/etcd")
 final class WalCommand {
@@ -114,7 +113,7 @@ final class WalCommand {
             if (!wal.startable()) {
                 lines.add("Do not modify these files.");
                 lines.addAll(NoticeLayout.formatNextSteps(List.of(
-                        new NextStep("To look for disk errors", "dmesg -T | tail -50"),
+                        new NextStep("To check for disk errors", "dmesg -T | tail -50"),
                         NextStep.diagnose(),
                         new NextStep("To preview the member replacement", "etcd-agentctl recover --dry-run"))));
             } else if (wal.corruptions().stream()

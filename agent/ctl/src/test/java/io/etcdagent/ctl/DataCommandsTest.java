@@ -39,7 +39,7 @@ final class DataCommandsTest extends CtlFixture {
         FakeAgent agent = startAgent(ResponseFixtures.REFUSAL);
         tty = true;
 
-        assertEquals(2, assertErrContains("--raw does not print to a terminal", ctl("get", "a", "--raw")));
+        assertEquals(2, assertErrContains("--raw cannot write to a terminal", ctl("get", "a", "--raw")));
         assertEquals(List.of(), agent.requests());
     }
 

@@ -71,7 +71,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +[-?] )", "%12s  %12s".formatted("<n>", "<n>"));
         addRule("(?m)^ +\\d+(?=  (PUT|DELETE))", "%10s".formatted("<n>"));
         addRule("(?m)^(\\d+ +\\d+ B +)\\d+ +", "$1%-10s".formatted("<n>"));
-        addRule("(?m)(?<=  )/etcd-agent/.*$", "<keys of the agent>");
+        addRule("(?m)(?<=  )/etcd-agent/.*$", "<agent-keys>");
         // The members in a database file are ordered by their IDs, which differ between runs.
         addRule("members: etcd-\\d(, etcd-\\d)+", "members: <members>");
         // Either of two equally healthy members may be chosen.

@@ -53,7 +53,7 @@ final class SharedClusterGoldenIT {
         cluster.run(follower, "lock");
         cluster.run(follower, "lock -o json");
         cluster.run(follower, "unlock");
-        cluster.comment("Repairs are refused, or have nothing to do.");
+        cluster.comment("On a healthy cluster, repair commands are refused or change nothing.");
         cluster.run(follower, "start --settle 0s");
         cluster.run(follower, "recover -y");
         cluster.run(follower, "rebuild --confirm prod");
@@ -119,7 +119,7 @@ final class SharedClusterGoldenIT {
     void stopAndStart_matchesGoldenFile() throws Exception {
         cluster.beginTranscript("maintenance");
         cluster.run(follower, "stop --dry-run");
-        cluster.run(follower, "stop --reason 'more memory'");
+        cluster.run(follower, "stop --reason 'memory upgrade'");
         String operationId = latestOperationId(follower);
         awaitDisruption();
         cluster.run(leader, "health");
@@ -163,7 +163,7 @@ final class SharedClusterGoldenIT {
         cluster.run(otherFollower, "reboot-lock acquire");
         cluster.run(follower, "reboot-lock release --settle 0s");
         cluster.awaitIdle();
-        cluster.comment("The host acquires the lock again and is then considered lost.");
+        cluster.comment("The host acquires the lock again and is then permanently lost.");
         cluster.start(follower, "reboot-lock acquire").awaitExit();
         String operationId = latestOperationId(follower);
         cluster.run(leader, "unlock " + operationId + " --force --reason 'host lost'", operationId);
@@ -218,7 +218,7 @@ final class SharedClusterGoldenIT {
         cluster.run(leader, "rollout history");
         cluster.awaitIdle();
         cluster.run(follower, "upgrade latest --hook patch -y");
-        cluster.comment("The first version is older than the cluster's, and the second is the same.");
+        cluster.comment("The first target is a downgrade, and the second is the current version.");
         cluster.run(follower, "upgrade 3.0.0 --hook patch -y");
         cluster.run(follower, "upgrade " + EtcdBinaries.version() + " --hook patch -y");
         cluster.verify();

@@ -195,7 +195,7 @@ final class SingleMemberGoldenIT {
             String postJson = localTarget + "/v1/operations -H 'Content-Type: application/json' ";
             Path largeBody = Files.writeString(directory.resolve("large.json"), " ".repeat(1 << 20));
             cluster.beginTranscript("api-errors");
-            cluster.comment("A remote client with the role observe.");
+            cluster.comment("A remote client with the observe role.");
             cluster.run(node, "alarms --host " + address + " " + tlsOptions);
             cluster.run(node, "restart --host " + address + " " + tlsOptions);
             curl(cluster, "https://" + address + "/v1/keys " + tlsOptions);
@@ -209,7 +209,7 @@ final class SingleMemberGoldenIT {
                     "the defragmentation has finished",
                     TIMEOUT,
                     () -> node.agent().client().operations().operations().get(0).state() != OperationState.RUNNING);
-            cluster.comment("The key k1 was already used for a defragmentation.");
+            cluster.comment("The idempotency key k1 was already used for a defragmentation.");
             curl(cluster, withKey.formatted("stop"));
             curl(cluster, "http://" + addresses.address(1) + ":2391/metrics -H 'Host: example.com'");
 

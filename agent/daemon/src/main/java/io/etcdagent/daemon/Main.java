@@ -48,7 +48,7 @@ public final class Main {
 
               --check-config   Print each setting with its value and source, the discovered etcd
                                configuration, and any problems. Reads /etc/default/etcd-agent.
-                               When started by root, the checks run as etcd's user, like the agent.
+                               When run as root, switches to etcd's user for the checks.
               --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.
               --data-paths     Print the directories that must be writable for recoveries and backups.
                                Used by etcd-agent-adapt to configure the service's sandbox.

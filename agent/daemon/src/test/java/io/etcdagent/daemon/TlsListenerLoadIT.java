@@ -59,7 +59,7 @@ class TlsListenerLoadIT {
                     "the listener's certificates are monitored",
                     TIMEOUT,
                     () -> agent.client().health().checks().toString(),
-                    checks -> checks.contains("Earliest expiry of 2 certificates: " + directory));
+                    checks -> checks.contains("Next certificate to expire (2 checked): " + directory));
             InetSocketAddress address =
                     new InetSocketAddress(agents.remoteAddress(agent).split(":", 2)[0], AgentsSetup.REMOTE_PORT);
             List<SSLContext> clients = new ArrayList<>();

@@ -29,8 +29,8 @@ final class Quickstart {
 
     public static void main(String[] args) throws IOException, InterruptedException {
         int members = Integer.parseInt(args[1]);
-        System.out.println(
-                "Starting " + members + " members of etcd " + EtcdBinaries.version() + ", each with its agent");
+        System.out.println("Starting a " + members + "-member cluster (etcd " + EtcdBinaries.version()
+                + ") with one agent per member");
         DemoCluster cluster = DemoCluster.start(Path.of(args[0]), members);
         Report report = rollingRestart(cluster);
         if (List.of(args).contains("keep")) {

@@ -15,7 +15,7 @@ import java.util.List;
  */
 final class LogAccess {
 
-    static final String WITHHELD = "(withheld: logs and hook output require root or the role inspect)";
+    static final String WITHHELD = "(withheld: logs and hook output require root or the inspect role)";
 
     private LogAccess() {}
 

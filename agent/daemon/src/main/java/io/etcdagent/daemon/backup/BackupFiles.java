@@ -160,7 +160,7 @@ public class BackupFiles {
                     ? Optional.empty()
                     : Optional.of("A backup of " + FileSize.format(bytes)
                             + " would leave less than 10% of the disk free in "
-                            + directory + " (" + FileSize.format(freeBytes) + " available). Free some space, point"
+                            + directory + " (" + FileSize.format(freeBytes) + " available). Free up space, point"
                             + " ETCD_AGENT_BACKUP_DIR to another disk, or lower ETCD_AGENT_BACKUP_RETENTION.");
         } catch (IOException e) {
             return Optional.of(describeUnusableDirectory(e.toString()));

@@ -320,8 +320,9 @@ public final class Backups implements AutoCloseable {
     }
 
     private void forceBackup(Duration interval) {
-        String warning = "This node was skipped for " + MAX_MISSED_INTERVALS + " intervals and now creates backups out"
-                + " of turn. Unless on-demand backups have taken their place, the keys under " + keys.backups()
+        String warning = "This node was skipped for " + MAX_MISSED_INTERVALS + " intervals and now creates backups"
+                + " regardless of the rotation. Unless on-demand backups have taken their place, the keys under "
+                + keys.backups()
                 + " are forged.";
         log.warn("{}", warning);
         tryBackUp(interval);

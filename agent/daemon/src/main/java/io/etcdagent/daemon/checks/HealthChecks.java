@@ -397,7 +397,7 @@ public record HealthChecks(
                 minSecondsLeft,
                 files.stream().flatMap(file -> file.expiry().stream()).anyMatch(criticalCutoff::isAfter),
                 expiring.isEmpty()
-                        ? "Earliest expiry of " + certificateCount + " certificates: " + nextExpiry + "."
+                        ? "Next certificate to expire (" + certificateCount + " checked): " + nextExpiry + "."
                         : String.join(". ", expiring) + ".",
                 "Renew the certificate in place. etcd and the agent reload certificates and keys without a restart. "
                         + TlsAdvice.CA_ROTATION_STEPS);

@@ -341,7 +341,7 @@ public final class ClusterProbe {
             MemberStatus status = connection.status(deadline.remainingAtMost(CALL_TIMEOUT));
             observations.replaceAll(
                     observation -> contradicts(observation, firstStatus) && contradicts(observation, status)
-                            ? observation.withReadFailure("its log has diverged from that of the leader")
+                            ? observation.withReadFailure("its log has diverged from the leader's log")
                             : observation);
         } catch (EtcdException e) {
             log.debug("Cannot read the position of {}: {}", leader.member().label(), e.getMessage());

@@ -455,8 +455,8 @@ public record ClusterView(
                     label + " is unreachable: " + observation.statusFailure().orElse("no client URL"));
         }
         if (!status.memberId().equals(member.id())) {
-            return Optional.of(
-                    label + " is unreachable: member " + status.memberId().hex() + " responds at its URL");
+            return Optional.of(label + " is unreachable: its URL is served by member "
+                    + status.memberId().hex());
         }
         if (members.isPresent() && !status.clusterId().equals(members.get().clusterId())) {
             return Optional.of(

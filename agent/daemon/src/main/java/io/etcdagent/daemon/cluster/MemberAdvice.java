@@ -79,7 +79,7 @@ public final class MemberAdvice {
 
         return List.of(
                 new NextStep(
-                                "If the host of " + member.name() + " is permanently lost, replace it. To do so",
+                                "To replace " + member.name() + " if its host is permanently lost",
                                 joinCommand(cluster.servingVoters()) + " --replace " + argument(cluster, member))
                         .on(Scope.NEW_HOST)
                         .onlyIf(Condition.HOST_LOST),

@@ -291,7 +291,8 @@ public final class OtherClusterDetector implements AutoCloseable {
             return Optional.of(new Conflict(
                     cause,
                     List.of(rejoinStep(
-                            "This host has split off. To rejoin the other members, which still have a quorum", unit))));
+                            "This host has formed a separate cluster. To rejoin the other members, which still have a quorum",
+                            unit))));
         }
         // A manually restored member has etcd's default name, so it is not mistaken for a rebuilt cluster. A rebuilt
         // cluster is never treated as stray, because the operator may want to keep it.

@@ -18,8 +18,7 @@ public enum Setting {
     VERIFY_TIMEOUT("300", "Time limit for a restarted member to become healthy and catch up, in seconds."),
     HOOK_TIMEOUT(
             "600", "Time limit for a restart hook, in seconds. On timeout, the hook is killed and etcd is started."),
-    BACKUP_INTERVAL(
-            "", "Backup interval, such as 6h. Each backup is taken by one of the agents that have this setting."),
+    BACKUP_INTERVAL("", "Backup interval, such as 6h. Each backup is created by one of the agents with this setting."),
     BACKUP_DIR("", "Directory for the backups taken on this host."),
     BACKUP_RETENTION(
             "4,2d",
@@ -35,15 +34,15 @@ public enum Setting {
     LISTEN_CACERT("", "CA bundle for verifying client certificates (PEM)."),
     REMOTE_OBSERVE(
             "",
-            "Clients with read-only access to the agent's state, including diagnoses, which contain lines from"
-                    + " etcd's log. The value is a comma-separated list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS or email:ADDRESS, without"
+            "Clients with read-only access to the agent's state. The value is a comma-separated"
+                    + " list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS or email:ADDRESS, without"
                     + " wildcards."),
-    REMOTE_INSPECT("", "Clients that may also read the data in etcd. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
+    REMOTE_INSPECT("", "Clients that may also read etcd's data and log. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
     REMOTE_OPERATE("", "Clients with full access. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
     METRICS_LISTEN("", "Loopback address that serves /metrics without TLS to all local users, such as 127.0.0.1:2391."),
     WARN_DISK_FREE(Check.DISK_FREE, "Minimum free space on the file system of etcd's data directory."),
     WARN_QUOTA_USAGE(Check.QUOTA_USAGE, "Maximum size of the database file, relative to its quota."),
-    WARN_FRAGMENTATION(Check.FRAGMENTATION, "Maximum share of free pages in a database file larger than 100 MiB."),
+    WARN_FRAGMENTATION(Check.FRAGMENTATION, "Maximum percentage of free pages in a database file larger than 100 MiB."),
     WARN_FSYNC_LATENCY(Check.FSYNC_LATENCY, "Maximum p99 latency of WAL fsync."),
     WARN_COMMIT_LATENCY(Check.COMMIT_LATENCY, "Maximum p99 latency of commits to the database file."),
     WARN_LEADER_CHANGES(Check.LEADER_CHANGES, "Maximum number of leader changes per hour."),

@@ -285,7 +285,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         }
         if (current instanceof State.Present present) {
             log.info(
-                    "The disruption record claims: {}",
+                    "Disruption record (unverified): {}",
                     present.stored().disruption().describe());
         } else if (current instanceof State.Unsupported unsupported) {
             log.info("{}", unsupported.reason());

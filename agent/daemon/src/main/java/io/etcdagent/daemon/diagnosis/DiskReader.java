@@ -199,7 +199,7 @@ public final class DiskReader {
         WalSummary summary = WalSummary.of(memberFiles, locks, () -> {
             if (deadline.isExpired()) {
                 throw new IOException("timed out after " + READ_TIMEOUT.toSeconds()
-                        + " s. To read all of it: etcd-agentctl wal summary --dir "
+                        + " s. To read the entire WAL: etcd-agentctl wal summary --dir "
                         + ShellWords.quote(memberFiles.wal()));
             }
         });

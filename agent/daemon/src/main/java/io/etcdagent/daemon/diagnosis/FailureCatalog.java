@@ -96,7 +96,7 @@ final class FailureCatalog {
                     .explain(
                             "The data directory was emptied, its volume is not mounted, or the settings point to another path.")
                     .nextStep(
-                            "If the volume is not mounted, mount it and diagnose again. To check",
+                            "If the volume is not mounted, mount it and rerun this command. To check the mount",
                             "findmnt --target {data}")
                     .build(
                             "Do not start etcd: without its data, it could bootstrap an empty cluster or vote twice.",
@@ -247,7 +247,7 @@ final class FailureCatalog {
                     .preconditions(DiskEvidence::diskFull)
                     .provenBy(Evidence::notServing, DiskEvidence::diskFull)
                     .describe("The file system of {data} is full.")
-                    .nextStep("Free space by deleting files that do not belong to etcd. To check", "df -h {data}")
+                    .nextStep("Free up space by deleting files that do not belong to etcd. To check", "df -h {data}")
                     .suggestStart()
                     .build("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
@@ -571,7 +571,7 @@ final class FailureCatalog {
             failure(DiagnosisId.MEMBER_STALLED, BLOCKING)
                     .kind(SYMPTOM)
                     .provenBy(Evidence::stalled, Evidence::quorumWithoutMember)
-                    .describe("{member} is running but does not keep up with the cluster.")
+                    .describe("{member} is running but is not keeping up with the cluster.")
                     .explain(
                             "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
                     .nextStep("Check etcd's log, and wait if the member is making progress", "{log}")
@@ -646,7 +646,8 @@ final class FailureCatalog {
                     .build("Do not remove the member if it can still be started.", NOT_RECOMMENDED),
             failure(DiagnosisId.MEMBER_FLAPPING, DEGRADED)
                     .provenBy(ClusterEvidence::memberFlapping)
-                    .describe("A member repeatedly loses contact with the cluster although its process keeps running.")
+                    .describe(
+                            "A member repeatedly loses contact with the cluster even though its process keeps running.")
                     .nextStep(ClusterEvidence::flappingRemedy)
                     .build("Do not stop another member until the connection is stable.", NOT_RECOMMENDED),
             failure(DiagnosisId.CLOCK_DRIFT, HINT)

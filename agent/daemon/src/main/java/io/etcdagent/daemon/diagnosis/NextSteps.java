@@ -229,7 +229,7 @@ final class NextSteps {
                             "{etcdctl} member remove " + local.id().hex())));
             steps.add(NextStep.run("etcd-agentctl alarms clear").on(Scope.HEALTHY_HOST));
         }
-        steps.add(new NextStep("Replace the member (its old data is kept)", command));
+        steps.add(new NextStep("Replace the member (no data is deleted)", command));
         return steps;
     }
 
@@ -329,7 +329,7 @@ final class NextSteps {
                 .orElse("a majority of the voters");
         steps.add(NextStep.manual("Wait if " + majority
                 + " can be restarted with their data. This restores the quorum without data loss."));
-        steps.add(rebuild("Only if they cannot"));
+        steps.add(rebuild("Only if they cannot be restarted"));
         steps.add(new NextStep("If no member has usable data", "etcd-agentctl rebuild --backup FILE --dry-run")
                 .onlyIf(Condition.LOSS_ACCEPTED));
         return steps;

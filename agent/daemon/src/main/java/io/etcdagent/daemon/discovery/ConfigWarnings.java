@@ -96,7 +96,7 @@ public final class ConfigWarnings {
         EtcdSettings settings = member.settings();
         if (member.endpoint().isEmpty()) {
             problems.add(ConfigProblem.blocking(
-                    unit + " does not listen for clients ("
+                    unit + " has no client listener ("
                             + settings.urls("listen-client-urls").source() + ")",
                     "Set a client URL, such as http://127.0.0.1:2379"));
         }

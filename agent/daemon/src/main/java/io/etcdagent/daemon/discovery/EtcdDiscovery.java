@@ -81,7 +81,7 @@ public final class EtcdDiscovery {
         }
         if (service.loadState().equals("not-found") || service.command().isEmpty()) {
             return unknownMember(
-                    "systemd has no unit " + unit + " that starts a program (" + service.loadState() + ")",
+                    unit + " does not exist or has no ExecStart= (" + service.loadState() + ")",
                     "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), then run: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
         List<ConfigProblem> problems = new ArrayList<>();

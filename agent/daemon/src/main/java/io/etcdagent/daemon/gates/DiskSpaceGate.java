@@ -24,7 +24,7 @@ import java.util.Set;
 public final class DiskSpaceGate {
 
     private static final String CLEAR_ALARMS_COMMAND = "etcd-agentctl alarms clear";
-    private static final String FREE_SPACE_REMEDY = "Free disk space or grow the file system.";
+    private static final String FREE_SPACE_REMEDY = "Free up disk space or grow the file system.";
 
     private DiskSpaceGate() {}
 

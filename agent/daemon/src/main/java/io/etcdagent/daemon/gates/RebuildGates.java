@@ -39,7 +39,7 @@ public final class RebuildGates {
             hard(GateId.NO_QUORUM, RebuildGates::noQuorum),
             soft(GateId.MEMBERS_LOST, RebuildGates::membersLost),
             hard(GateId.DATA_SOURCE, context -> dataSource(context.source())),
-            soft(GateId.INTACT_DATA, context -> intactData(context.corruption())),
+            soft(GateId.INTACT_DATA, RebuildGates::intactData),
             soft(GateId.WAL_APPLIED, RebuildGates::walApplied),
             soft(GateId.LATEST_DATA, RebuildGates::latestData),
             hard(GateId.CONFIRMED, context -> confirmed(context.confirmation())));
@@ -227,7 +227,7 @@ public final class RebuildGates {
         if (runningVoters >= context.quorum()) {
             return fail(
                     runningVoters + " voters are running, and the quorum is " + context.quorum()
-                            + ". They may be serving clients although reads by this agent fail.",
+                            + ". They may be serving clients even though reads by this agent fail.",
                     new NextStep(
                             "To find out why reads fail (certificates, authentication, slow disk)",
                             "etcd-agentctl diagnose"),
@@ -257,7 +257,7 @@ public final class RebuildGates {
         if (unresponsiveVoters.size() >= context.quorum()) {
             return failWithOverride(
                     GateId.MEMBERS_LOST,
-                    "These unreachable members may have accepted writes that this node has not received: "
+                    "These unresponsive members may have accepted writes that this node has not received: "
                             + join(unresponsiveVoters, Peer::label) + ".",
                     "Start etcd on every host that still has its data. Override this gate only if the data on those hosts is lost, or if you intend to discard it.");
         }
@@ -294,14 +294,21 @@ public final class RebuildGates {
     }
 
     /** This gate is soft because a partly corrupt copy may be the only one left. */
-    private static GateResult intactData(Optional<String> corruption) {
+    private static GateResult intactData(RebuildContext context) {
+        Optional<String> corruption = context.corruption();
         if (corruption.isPresent()) {
             return failWithOverride(
                     GateId.INTACT_DATA,
                     "The data is corrupt: " + corruption.get() + ".",
                     "Use another backup, or run the rebuild on another host. Override this gate only if there is no better copy.");
         }
-        return pass("No corruption found so far. The data will be checked after etcd stops.");
+        if (!context.source().isReadable()) {
+            return pass("There is no data to check (see data-source).");
+        }
+        return pass(
+                context.wal() instanceof WalState.NotUsed
+                        ? "No corruption was found in the backup."
+                        : "No corruption found so far. The data is checked after etcd stops.");
     }
 
     private static GateResult walApplied(RebuildContext context) {

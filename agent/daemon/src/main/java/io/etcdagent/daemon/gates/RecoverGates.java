@@ -176,7 +176,7 @@ public final class RecoverGates {
             return fail(
                     "The cluster has no quorum (last seen " + cluster.listAge().toSeconds()
                             + " s ago), so no member can be removed or added.",
-                    "Diagnose the cluster before deciding whether to wait or to rebuild.",
+                    "Find the cause before deciding whether to wait or to rebuild.",
                     RUN_DIAGNOSE);
         }
         return StopGates.checkMemberList(cluster, context.manualCommands().unit())
@@ -227,7 +227,7 @@ public final class RecoverGates {
         HealthObservation observation = context.observation();
         String label = others.local().map(Member::label).orElse("The local member");
         if (context.cause() instanceof FailureCause.Stalled && context.isRunningOutsideQuorum()) {
-            return pass(label + " is running but does not serve. It would be stopped.");
+            return pass(label + " is running but is not serving requests. It would be stopped.");
         }
         NextStep stop = new NextStep(
                         "To replace the member anyway, stop it first",
@@ -248,7 +248,7 @@ public final class RecoverGates {
         boolean running = unit.isActive() || starting;
         Liveness liveness = others.local().map(context.cluster()::liveness).orElse(null);
         if (liveness == Liveness.ALIVE) {
-            String evidence = label + " does not respond to this agent, but a process is listening on its address.";
+            String evidence = label + " is not responding to this agent, but a process is listening on its address.";
             return running
                     ? fail(evidence, NextStep.diagnose(), stop)
                     : fail(
@@ -259,7 +259,7 @@ public final class RecoverGates {
         boolean crashLooping = unit.restarts() > 0 && liveness != Liveness.UNKNOWN;
         return running && !crashLooping
                 ? fail(
-                        label + " does not respond, but its unit is " + unit.describe()
+                        label + " is not responding, but its unit is " + unit.describe()
                                 + ". The member may still be starting or waiting for its peers.",
                         NextStep.diagnose(),
                         stop)
@@ -278,7 +278,7 @@ public final class RecoverGates {
                     voters.size() > 1
                             ? others.describeQuorum()
                             : "The cluster has one voter, " + labels(voters)
-                                    + ", as after a rebuild. Once this node has joined, both voters are required until a third one joins.");
+                                    + ", which is normal after a rebuild. Once this node has joined, both voters are required until a third one joins.");
         }
         if (voters.isEmpty()) {
             return fail(
@@ -417,7 +417,7 @@ public final class RecoverGates {
                 ? pass(evidence)
                 : fail(
                         evidence,
-                        "Free disk space on this node. Previous recoveries leave old data in the data directory (*.removed-*) and snapshots in the agent's state directory.",
+                        "Free up disk space on this node. Previous recoveries leave old data in the data directory (*.removed-*) and snapshots in the agent's state directory.",
                         checkSpace);
     }
 

@@ -197,7 +197,7 @@ public final class RemovalGates {
         if (others.voters().isEmpty()) {
             return fail(
                     member.label() + " is the last voter, so its removal would destroy the cluster.",
-                    new NextStep("To add a member first, see", "etcd-agentctl join --help"));
+                    new NextStep("To see how to add another member first", "etcd-agentctl join --help"));
         }
         OtherMembers remaining =
                 new OtherMembers(others.memberList().without(member.id()), Optional.empty(), others.cluster());

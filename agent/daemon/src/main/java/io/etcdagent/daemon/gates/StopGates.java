@@ -338,7 +338,7 @@ public final class StopGates {
         }
         String id = joiningMembers.get(0).id().hex();
         return fail(
-                        "Still joining or never started: " + labels(joiningMembers) + ".",
+                        "Members that have not finished joining: " + labels(joiningMembers) + ".",
                         new NextStep("To promote the member once it has caught up", "etcdctl member promote " + id),
                         new NextStep("If it is not needed, stop its etcd and run", "etcd-agentctl remove " + id)
                                 .optional())
@@ -421,7 +421,7 @@ public final class StopGates {
             return pass("No other voter is flapping.");
         }
         if (others.voters().size() - flapping.size() >= others.memberList().quorum()) {
-            return pass("The quorum does not depend on the flapping " + labels(flapping) + ".");
+            return pass("The quorum does not depend on the flapping voters: " + labels(flapping) + ".");
         }
         Member member = flapping.get(0);
         return fail(

@@ -48,7 +48,7 @@ final class LogRateLimiter {
         int lines = counts.getOrDefault(key, 0) + 1;
         counts.put(key, lines);
         if (lines == maxLines + 1) {
-            log.warn("{} -> further messages suppressed for up to 1 minute", key);
+            log.warn("{}: further messages suppressed for up to 1 minute", key);
         }
         return lines <= maxLines;
     }

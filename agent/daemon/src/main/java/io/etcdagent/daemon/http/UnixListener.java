@@ -163,7 +163,7 @@ public final class UnixListener implements AutoCloseable {
         // Devices and pipes also refuse connections, but must not be replaced.
         int mode = (Integer) Files.getAttribute(path, "unix:mode", LinkOption.NOFOLLOW_LINKS);
         if ((mode & S_IFMT) != S_IFSOCK) {
-            throw new IOException(path + " exists and is not a socket. Check the file and move it away.");
+            throw new IOException(path + " exists and is not a socket. Inspect the file, then move or delete it.");
         }
         try (SocketChannel channel = SocketChannel.open(StandardProtocolFamily.UNIX)) {
             // Non-blocking, because connecting to a listener with a full backlog would block.

@@ -52,7 +52,7 @@ public record Metric(String type, String name, List<String> labels, String help)
             gauge etcd_agent_member_raft_index{member, member_id}
                 Raft commit index of the member.
             gauge etcd_agent_member_raft_applied_index{member, member_id}
-                Raft applied index of the member. Not reported by etcd 3.3.
+                Raft applied index of the member.
             gauge etcd_agent_member_raft_lag_entries{member, member_id}
                 Difference between the highest commit index in the cluster and the member's applied index.
             gauge etcd_agent_member_db_size_bytes{member, member_id}

@@ -113,7 +113,7 @@ public final class DisruptionUnlocker {
     private void refuseIfBusy(String label) throws RequestRefusedException {
         if (!operations.hasCheckedPendingWork()) {
             throw refusal(
-                    Notice.of("The agent of " + label + " has just started and is checking for unfinished operations.")
+                    Notice.of("The agent on " + label + " has just started and is checking for unfinished operations.")
                             .withDetail("Retry in a moment."));
         }
         OperationView running = operations.current().orElse(null);

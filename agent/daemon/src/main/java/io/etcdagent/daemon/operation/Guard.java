@@ -118,7 +118,7 @@ public final class Guard {
      */
     private Optional<String> findExemption() throws InterruptedException {
         if (localEtcd.unit().isStopRequested() || isHookRunning()) {
-            return Optional.of("It is part of an operation of the agent.");
+            return Optional.of("The job belongs to an agent operation.");
         }
         if (!health.hasChecked()) {
             return Optional.empty();

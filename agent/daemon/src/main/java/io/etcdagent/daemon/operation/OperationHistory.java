@@ -224,7 +224,7 @@ public final class OperationHistory implements AutoCloseable {
         Notice notice = PhaseRules.mayHaveAffectedEtcd(checkpoint.kind(), checkpoint.phase())
                 ? Notice.of(name + " was interrupted.").withDetail(interruption + " and has completed the cleanup.")
                 : Notice.of(OperationResult.abortSummary(operation.kind(), OperationState.FAILED))
-                        .withDetail(interruption);
+                        .withDetail(interruption + ".");
         return OperationResult.of(OperationState.FAILED, notice);
     }
 }

@@ -42,7 +42,7 @@ final class StartOperation extends Operation {
             // Adopts any record of this member, regardless of the operation that wrote it.
             run.findRecord();
         } catch (CoordinationException e) {
-            log.warn("Starting etcd although the disruption record is unreadable: {}", e.getMessage());
+            log.warn("Starting etcd even though the disruption record is unreadable: {}", e.getMessage());
         }
         // Checkpointed before the start, so that an agent that crashes here starts etcd instead of keeping it down.
         run.advance(Phase.START, "starting etcd");

@@ -45,7 +45,7 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error) {
                 state == CheckState.UNKNOWN ? null : (double) reasons.size(),
                 null,
                 "count",
-                "Otherwise the next start of etcd, even after a crash or a reboot, applies the change unplanned.",
+                "The change will take effect at the next start of etcd, even an unplanned one after a crash or a reboot.",
                 isPending()
                         ? "Restart the members that have changed: etcd-agentctl rolling-restart --if-required"
                         : null);

@@ -87,7 +87,7 @@ public final class UpgradeCheck {
                 .orElse(null);
         EtcdSettings settings = currentSettings.get().orElse(null);
         if (current == null || settings == null || clusterVersion().isEmpty()) {
-            return List.of(notChecked("etcd does not respond, or its database file is unreadable"));
+            return List.of(notChecked("etcd is not responding, or its database file is unreadable"));
         }
         if (!current.isOlderThan(target.withoutPatch())) {
             return List.of();

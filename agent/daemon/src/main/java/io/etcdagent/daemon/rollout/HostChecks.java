@@ -172,7 +172,7 @@ public final class HostChecks {
                         GateId.EVERY_HOST_CHECKED,
                         "The agent did not respond within " + RESULT_TIMEOUT.toSeconds() + " s.")
                 .withRemedy(
-                        "Make sure that all agents run the same version and that nobody else is planning an upgrade, then retry.");
+                        "Make sure that all agents run the same version and that no other upgrade check is in progress, then retry.");
         Map<GateView, List<String>> namesByFinding = new LinkedHashMap<>();
         for (RolloutMemberView member : members) {
             for (GateView finding : results.getOrDefault(member.id(), List.of(noResult))) {

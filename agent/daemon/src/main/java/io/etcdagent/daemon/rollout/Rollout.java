@@ -124,7 +124,7 @@ public record Rollout(
 
     /** Returns the requester for the audit log. The name is labeled "claimed" because it was read from etcd. */
     String claimedRequester() {
-        return "rollout " + id() + " (claimed requester: " + view.requestedBy() + ")";
+        return "rollout " + id() + " (unverified requester: " + view.requestedBy() + ")";
     }
 
     /** Explains why the agents ignore a rollout that was started in another cluster. */

@@ -101,7 +101,7 @@ public final class RolloutAuthorizer {
                     ? Optional.of(describeInvalidMac(host))
                     : describe(ledger.status(rollout.id(), authorization.get().serial()), host);
         } catch (UnusableKeyException e) {
-            return Optional.of(Notice.of("Cannot authenticate it on " + host + ".")
+            return Optional.of(Notice.of("Cannot authenticate the rollout on " + host + ".")
                     .withDetail(e.notice().summary())
                     .withDetail("If an operator started it, copy the key to that host. Otherwise, abort it.")
                     .withNext(ABORT.optional()));
@@ -119,7 +119,7 @@ public final class RolloutAuthorizer {
     }
 
     private static Notice describeInvalidMac(String host) {
-        return Notice.of("It is not authenticated by the cluster key on " + host + ".")
+        return Notice.of("The rollout is not signed with the cluster key on " + host + ".")
                 .withDetail("Either the hosts have different keys, or a client of etcd wrote or modified the rollout.")
                 .withNext(ABORT);
     }
@@ -128,17 +128,17 @@ public final class RolloutAuthorizer {
         return switch (status) {
             case VALID -> Optional.empty();
             case SUSPENDED ->
-                Optional.of(Notice.of("It was interrupted on " + host + ", and no operator has resumed it.")
+                Optional.of(Notice.of("The rollout was interrupted on " + host + ", and no operator has resumed it.")
                         .withDetail("The cluster key was changed, or the rollout was modified or restored in etcd."));
             case ENDED ->
-                Optional.of(Notice.of("It has already ended on " + host + ", but was restored in etcd.")
+                Optional.of(Notice.of("The rollout has already ended on " + host + ", but was restored in etcd.")
                         .withNext(ABORT));
             case SUPERSEDED ->
-                Optional.of(Notice.of("It is older than the latest rollout on " + host + ".")
+                Optional.of(Notice.of("The rollout is older than the latest one on " + host + ".")
                         .withDetail("Either it was restored in etcd, or the clocks differ. Start a new rollout there.")
                         .withNext(ABORT));
             case UNKNOWN ->
-                Optional.of(Notice.of("It is older than the agent's state on " + host + ".")
+                Optional.of(Notice.of("The rollout is older than the agent's state on " + host + ".")
                         .withDetail(
                                 "Its hook may already have run there. To run it anyway, resume the rollout there."));
         };

@@ -374,7 +374,7 @@ public final class Rollouts implements AutoCloseable {
         }
         Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
         // Log each change on every node, so that the history is available everywhere.
-        statusLog.info("The rollout in etcd claims: {}", rollout.view().message());
+        statusLog.info("Rollout status (unverified): {}", rollout.view().message());
         subscribers.publish(toView(rollout, leader));
         if (local.isPresent()) {
             worker.advance(rollout, local.get().member(), leader);

@@ -130,7 +130,7 @@ final class UpgradePath {
                     "An upgrade includes only voters, so it would leave out " + Member.labels(learners) + ".",
                     "Promote or remove each learner, or install etcd " + target + " on it first.");
         }
-        return GateView.pass(GateId.UPGRADE_PATH, "etcd " + target + " can follow " + oldest + ".");
+        return GateView.pass(GateId.UPGRADE_PATH, "Upgrading from etcd " + oldest + " to " + target + " is supported.");
     }
 
     private static GateView fail(String evidence, String remedy) {

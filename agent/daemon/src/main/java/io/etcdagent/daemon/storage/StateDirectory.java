@@ -43,7 +43,7 @@ public final class StateDirectory implements AutoCloseable {
         }
         if (lock == null) {
             channel.close();
-            throw new IOException("another etcd-agent is already running on " + directory);
+            throw new IOException("another etcd-agent is already using " + directory);
         }
         return new StateDirectory(directory, channel);
     }

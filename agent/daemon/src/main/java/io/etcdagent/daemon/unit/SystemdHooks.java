@@ -314,7 +314,7 @@ public final class SystemdHooks implements Hooks {
          */
         @Override
         public void stop(Duration timeout) throws UnitException {
-            String stopOutcome = "systemctl stop reported success";
+            String stopOutcome = "systemctl stop succeeded";
             try {
                 systemctl.stop(unit, timeout);
             } catch (SystemdException e) {

@@ -204,7 +204,7 @@ public final class SystemdUnit implements EtcdUnit {
      */
     @Override
     public void stop(Duration timeout) throws UnitException {
-        String stopOutcome = "systemctl stop reported success";
+        String stopOutcome = "systemctl stop succeeded";
         stopRequested = true;
         try {
             systemctl.stop(unit, timeout);

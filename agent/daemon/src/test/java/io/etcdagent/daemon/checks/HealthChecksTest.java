@@ -129,7 +129,7 @@ class HealthChecksTest {
                 expiryCase(
                         node().caBundle("ca.pem", ofDays(900), ofDays(30)),
                         OK,
-                        "Earliest expiry of 2 certificates: /pki/ca.pem (CN=1) expires at"),
+                        "Next certificate to expire (2 checked): /pki/ca.pem (CN=1) expires at"),
                 // An expired CA alongside a valid one.
                 expiryCase(
                         node().caBundle("ca.pem", ofDays(-3), ofDays(900)),

@@ -111,7 +111,7 @@ class HealthReporterTest {
                 degraded(threeMembers().inCluster(3, OTHER_CLUSTER), M3 + " belongs to another cluster (bad)."),
                 degraded(
                         threeMembers().reportsMemberId(3, id(1)),
-                        M3 + " is unreachable: member 8000000000000001 responds at its URL."),
+                        M3 + " is unreachable: its URL is served by member 8000000000000001."),
                 degraded(twoLeaders, M2 + " has no leader."),
                 degraded(
                         twoLeaders,

@@ -55,7 +55,7 @@ class ConfigWarningsTest {
     void checkMember_noClientAddress_isBlocking() {
         assertSingleProblem(
                 true,
-                "etcd.service does not listen for clients (ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd)",
+                "etcd.service has no client listener (ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd)",
                 checkMember("ETCD_LISTEN_CLIENT_URLS=unix:///run/etcd.sock"));
     }
 

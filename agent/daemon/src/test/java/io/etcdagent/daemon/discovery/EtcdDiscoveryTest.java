@@ -327,7 +327,7 @@ class EtcdDiscoveryTest {
         assertEquals(Optional.empty(), result.member());
         assertTrue(result.problems().get(0).blocking());
         assertTrue(
-                result.problems().get(0).describe().startsWith("systemd has no unit etcd.service"),
+                result.problems().get(0).describe().startsWith("etcd.service does not exist or has no ExecStart="),
                 result.problems().toString());
         assertTrue(result.problems().get(0).describe().contains("ETCD_AGENT_UNIT"));
     }

@@ -309,7 +309,7 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2).removed(1),
                 GateId.QUORUM_AFTER_STOP,
-                "The cluster has one voter, m2 (8000000000000002), as after a rebuild. Once this node has joined, both voters are required");
+                "The cluster has one voter, m2 (8000000000000002), which is normal after a rebuild. Once this node has joined, both voters are required");
     }
 
     @Test
@@ -336,7 +336,7 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().unstarted(4, true),
                 GateId.NO_LEARNER_JOINING,
-                "Still joining or never started: (unstarted) (8000000000000004).",
+                "Members that have not finished joining: (unstarted) (8000000000000004).",
                 "etcd-agentctl diagnose");
     }
 

@@ -89,7 +89,7 @@ class AuditLogTest {
 
         assertEquals(62, log.lines().size(), log.lines()::toString);
         assertEquals(
-                "uid=7 role=observe -> further messages suppressed for up to 1 minute",
+                "uid=7 role=observe: further messages suppressed for up to 1 minute",
                 log.lines().get(60));
         assertLastLineContains("uid=8 pid=1 role=observe GET /v1/keys?prefix=x  -> 403");
 

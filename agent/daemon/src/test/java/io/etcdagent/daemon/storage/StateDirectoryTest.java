@@ -35,7 +35,7 @@ class StateDirectoryTest {
             IOException e =
                     assertThrows(IOException.class, () -> StateDirectory.lock(directory.resolve("../" + name())));
 
-            assertEquals("another etcd-agent is already running on " + first.path(), e.getMessage());
+            assertEquals("another etcd-agent is already using " + first.path(), e.getMessage());
         }
     }
 

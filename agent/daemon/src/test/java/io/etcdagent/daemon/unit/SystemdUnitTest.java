@@ -155,7 +155,7 @@ class SystemdUnitTest {
         assertFalse(state.isDown());
         assertEquals(
                 Optional.of(
-                        "etcd is in a restart loop (restarts: 7, last exit: status 0, result: success), which is typical of a removed member"),
+                        "etcd is in a restart loop (restarts: 7, last exit: status 0, result: success), which may mean that the member was removed"),
                 state.describeRestarts());
     }
 
@@ -235,8 +235,7 @@ class SystemdUnitTest {
         systemd.setProperties(RUNNING);
         UnitException e = assertThrows(UnitException.class, () -> unit().stop(FakeSystemd.TIMEOUT));
         assertEquals(
-                "etcd.service is still active (running) with main PID 57: systemctl stop reported success",
-                e.getMessage());
+                "etcd.service is still active (running) with main PID 57: systemctl stop succeeded", e.getMessage());
 
         systemd.setPropertiesAfter("stop", UNLOADED);
         unit().stop(FakeSystemd.TIMEOUT);

@@ -172,8 +172,8 @@ final class DefragmentOperation extends Operation {
                         .withNext("After fixing the cause", "etcd-agentctl defragment");
             }
             Notice notice = Notice.of(label + " was defragmented (" + sizes + ").");
-            return error.map(
-                            message -> notice.withDetail("The file has shrunk although the request failed: " + message))
+            return error.map(message ->
+                            notice.withDetail("The database file shrank even though the request failed: " + message))
                     .orElse(notice);
         }
     }

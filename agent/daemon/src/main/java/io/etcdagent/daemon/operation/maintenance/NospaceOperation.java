@@ -123,9 +123,8 @@ final class NospaceOperation extends Operation {
                         .max()
                         .orElse(0);
                 Notice notice = notClearedNotice(
-                                diskSpaceFailures.size() + " of the members may lack the disk space to defragment.",
-                                defragmentedCount)
-                        .withDetail("Free disk space on those hosts, or raise the quota.");
+                                "Some members may not have enough disk space to defragment.", defragmentedCount)
+                        .withDetail("Free up disk space on those hosts, or raise the quota.");
                 throw OperationAbortedException.incomplete(withQuotaSteps(notice, maxDbSize), diskSpaceFailures);
             }
             return disarm(recheckGates(defragmentedCount), totalSize(initialCluster), compactRevision);

@@ -80,8 +80,8 @@ final class RemoveOperation extends MembershipOperation {
                 .withNext(MemberAdvice.joinStep(remainingCluster.get().servingVoters())
                         .withPurpose("To add a replacement")
                         .on(NextStep.Scope.NEW_HOST))
-                .withNext(
-                        new NextStep("If the old host comes back, run on that host", "etcd-agentctl leave").optional());
+                .withNext(new NextStep("If the old host comes back online, run on that host", "etcd-agentctl leave")
+                        .optional());
         return run.finish(
                 "deleting the member's agent state and the disruption record",
                 () -> {

@@ -118,7 +118,7 @@ public class MemberData {
                 directory.get().unblockStart();
             }
         } catch (IOException e) {
-            log.warn("Cannot allow etcd to start again: {}", e.toString());
+            log.warn("Cannot remove the start inhibitor: {}", e.toString());
         }
     }
 

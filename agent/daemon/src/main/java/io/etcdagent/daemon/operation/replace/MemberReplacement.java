@@ -542,7 +542,7 @@ final class MemberReplacement {
                 }
                 if (attempt == MAX_STAGING_STARTS
                         || data.staging().readMetadata().isPresent()) {
-                    throw stagingFailure("The temporary etcd exited while copying the data.", instance);
+                    throw stagingFailure("The staging etcd exited while copying the data.", instance);
                 }
             }
             sleep(STAGING_RETRY_DELAY);
@@ -689,9 +689,9 @@ final class MemberReplacement {
     }
 
     private RetryLaterException stagingFailure(String message, StagingEtcd.Instance instance) throws IOException {
-        run.reportOutput("temporary etcd", instance.lastMessage());
+        run.reportOutput("staging etcd", instance.lastMessage());
         return new RetryLaterException(
-                message + " To read etcd's last log line: journalctl -u etcd-agent | grep 'temporary etcd:'");
+                message + " To read etcd's last log line: journalctl -u etcd-agent | grep 'staging etcd:'");
     }
 
     private void promote() throws RetryLaterException, InterruptedException {

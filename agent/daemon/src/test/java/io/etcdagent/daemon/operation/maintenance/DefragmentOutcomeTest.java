@@ -21,7 +21,7 @@ class DefragmentOutcomeTest {
                 "12288 |           | SUCCEEDED | was defragmented (40.0 KiB before, 12.0 KiB after)",
                 "45056 |           | SUCCEEDED | was defragmented (40.0 KiB before, 44.0 KiB after)",
                 "      |           | SUCCEEDED | was defragmented (40.0 KiB before, unknown size after)",
-                "12288 | timed out | SUCCEEDED | The file has shrunk although the request failed: timed out",
+                "12288 | timed out | SUCCEEDED | The database file shrank even though the request failed: timed out",
                 "40960 | timed out | FAILED    | may not have been defragmented (40.0 KiB before, 40.0 KiB after). The request failed: timed out",
                 "      | timed out | FAILED    | unknown size after). The request failed: timed out; After fixing the cause: etcd-agentctl defragment"
             })
