@@ -87,6 +87,7 @@ final class Normalizer implements UnaryOperator<String> {
     private void addTimingRules() {
         addRule("(?m)^(  <elapsed>  (verify|catch-up|promote) .*\\n)(  <elapsed>  \\2 .*\\n)+", "$1");
         addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");
+        addRule("(?m)^  <elapsed>  (snapshot +received|bootstrap +staged) .*\\n", "");
         addRule("(?m)^  > etcd-.*\\n", "");
         // etcd probes its peers periodically, so it may or may not notice a short outage.
         addRule("(?m)^\\nRuled out peer-unreachable: .*\\n  Log: .*\\n", "");
