@@ -30,8 +30,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Regression tests for situations in which a {@link BadDay} run found that the recovery advice did not repair the
- * cluster. They are scripted because the schedule that a seed produces changes with the code.
+ * Regression tests for situations in which a {@link DisasterSchedule} run found that the recovery advice did not repair
+ * the cluster. They are scripted because the schedule that a seed produces changes with the code.
  */
 @Tag("long")
 class AdviceSimulationTest {

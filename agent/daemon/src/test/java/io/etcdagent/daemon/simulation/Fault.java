@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-/** The faults of a {@link BadDay}, with their relative frequencies. */
+/** The faults of a {@link DisasterSchedule}, with their relative frequencies. */
 enum Fault {
     AGENT_CRASH(4),
     AGENT_RESTART(1),

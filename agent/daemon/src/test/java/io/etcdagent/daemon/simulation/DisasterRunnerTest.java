@@ -19,7 +19,7 @@ import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-class BadDayRunnerTest {
+class DisasterRunnerTest {
 
     @Test
     void run_afterViolationAndInterruption_runsEachSeedOnce(@TempDir Path directory) throws IOException {
@@ -31,7 +31,7 @@ class BadDayRunnerTest {
                 scheduler.fail("violation", null);
             }
         };
-        BadDayRunner runner = new BadDayRunner(directory);
+        DisasterRunner runner = new DisasterRunner(directory);
 
         assertTrue(runner.run(LongStream.range(0, 3), scenario));
         Files.writeString(directory.resolve("results/interrupted.tsv"), "3\trestart=SUCC");
@@ -52,12 +52,12 @@ class BadDayRunnerTest {
 
     @Test
     void findCoverageGaps_operationAlwaysRefused_isGap() {
-        Statistics statistics = BadDay.newStatistics();
-        int gaps = BadDay.findCoverageGaps(statistics).size();
+        Statistics statistics = DisasterSchedule.newStatistics();
+        int gaps = DisasterSchedule.findCoverageGaps(statistics).size();
 
         for (OperationKind kind : OperationKind.values()) {
             statistics.record(kind.wireName(), Outcome.REFUSED);
-            assertEquals(gaps--, BadDay.findCoverageGaps(statistics).size());
+            assertEquals(gaps--, DisasterSchedule.findCoverageGaps(statistics).size());
             statistics.record(kind.wireName(), Outcome.SUCCEEDED);
         }
     }

@@ -24,7 +24,7 @@ import java.util.Set;
  * Checks the guarantees of the product against the simulated hosts and members, not against what the agents report.
  * Some faults can violate a guarantee regardless of what the agents do, so each check states which faults are exempt.
  */
-final class BadDayInvariants {
+final class DisasterInvariants {
 
     /** The maximum age of the health check on which an agent bases a stop. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
@@ -81,7 +81,7 @@ final class BadDayInvariants {
     private Set<String> servingLeaders = Set.of();
     private long stableSinceNanos;
 
-    BadDayInvariants(Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory) {
+    DisasterInvariants(Scheduler scheduler, SimulatedEtcd etcd, SimulatedClients clients, Inventory inventory) {
         this.scheduler = scheduler;
         this.etcd = etcd;
         this.clients = clients;

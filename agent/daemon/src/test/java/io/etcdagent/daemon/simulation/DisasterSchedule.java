@@ -29,10 +29,10 @@ import java.util.stream.Stream;
 
 /**
  * A randomized schedule that injects faults into a cluster of random size while operators run random commands. When the
- * faults end, a {@link SimulatedOperator} must be able to repair the cluster. {@link BadDayInvariants} checks every
+ * faults end, a {@link SimulatedOperator} must be able to repair the cluster. {@link DisasterInvariants} checks every
  * step.
  */
-final class BadDay {
+final class DisasterSchedule {
 
     private static final List<Integer> CLUSTER_SIZES = List.of(1, 2, 3, 3, 3, 3, 5);
     private static final List<Fault> WEIGHTED_FAULTS = Stream.of(Fault.values())
@@ -65,7 +65,7 @@ final class BadDay {
     private final List<String> initialNames;
     private final RestartPolicy restartPolicy;
     private final Inventory inventory;
-    private final BadDayInvariants invariants;
+    private final DisasterInvariants invariants;
     private final Shell shell;
     private final Map<SimulatedHost, SimulatedHost.DiskImage> diskImages = new HashMap<>();
     private final List<SimulatedGuard> guardedJobs = new ArrayList<>();
@@ -73,7 +73,7 @@ final class BadDay {
     /** The process of the operators who are active while the faults occur. */
     private final SimulatedTime terminals;
 
-    private BadDay(Scheduler scheduler, Statistics statistics) {
+    private DisasterSchedule(Scheduler scheduler, Statistics statistics) {
         this.scheduler = scheduler;
         this.statistics = statistics;
         random = scheduler.random();
@@ -85,7 +85,7 @@ final class BadDay {
                 .toList();
         restartPolicy = pick(List.of(RestartPolicy.values()));
         inventory = new Inventory(SimulatedHost.createCluster(scheduler, etcd, initialNames), this::provision);
-        invariants = new BadDayInvariants(scheduler, etcd, clients, inventory);
+        invariants = new DisasterInvariants(scheduler, etcd, clients, inventory);
         shell = new Shell(scheduler, etcd, this::beforeCommand);
         inventory.hosts().forEach(this::setUp);
         statistics.record("cluster of " + initialNames.size());
@@ -93,12 +93,12 @@ final class BadDay {
     }
 
     static void run(Scheduler scheduler, Statistics statistics) {
-        new BadDay(scheduler, statistics).run(Optional.empty());
+        new DisasterSchedule(scheduler, statistics).run(Optional.empty());
     }
 
     /** Runs a schedule that begins with one of the {@link #operationNames}, and gives it time to finish. */
     static void runStartingWith(String operation, Scheduler scheduler, Statistics statistics) {
-        new BadDay(scheduler, statistics).run(Optional.of(operation));
+        new DisasterSchedule(scheduler, statistics).run(Optional.of(operation));
     }
 
     /** Returns statistics that list every operation and every fault, even if it never occurs. */
@@ -125,7 +125,7 @@ final class BadDay {
     static Stream<String> operationNames() {
         return Stream.concat(
                 Stream.of(OperationKind.values()).map(OperationKind::wireName),
-                Stream.of(RolloutKind.values()).map(BadDay::name));
+                Stream.of(RolloutKind.values()).map(DisasterSchedule::name));
     }
 
     private void run(Optional<String> firstOperation) {

@@ -18,10 +18,10 @@ import java.util.stream.LongStream;
 import java.util.stream.Stream;
 
 /**
- * Runs many {@link BadDay} schedules for {@code packaging/tests/simulate.sh}. Each schedule appends one line to a file
- * in a directory, so that several processes can share the work, and an interrupted run can be resumed.
+ * Runs many {@link DisasterSchedule} schedules for {@code packaging/tests/simulate.sh}. Each schedule appends one line
+ * to a file in a directory, so that several processes can share the work, and an interrupted run can be resumed.
  */
-final class BadDayRunner {
+final class DisasterRunner {
 
     /** The exit status that requests a new process after a stuck thread has made the current JVM unusable. */
     private static final int EXIT_STUCK = 75;
@@ -34,7 +34,7 @@ final class BadDayRunner {
     private final Path results;
     private final Path violations;
 
-    BadDayRunner(Path directory) throws IOException {
+    DisasterRunner(Path directory) throws IOException {
         results = Files.createDirectories(directory.resolve("results"));
         violations = Files.createDirectories(directory.resolve("violations"));
     }
@@ -47,12 +47,12 @@ final class BadDayRunner {
                 long stride = Long.parseLong(args[4]);
                 LongStream seeds =
                         LongStream.iterate(Long.parseLong(args[2]), seed -> seed < end, seed -> seed + stride);
-                BadDayRunner runner = new BadDayRunner(Path.of(args[1]));
-                yield runner.run(seeds, BadDay::run) ? 0 : EXIT_STUCK;
+                DisasterRunner runner = new DisasterRunner(Path.of(args[1]));
+                yield runner.run(seeds, DisasterSchedule::run) ? 0 : EXIT_STUCK;
             }
-            case "report" -> new BadDayRunner(Path.of(args[1])).report(System.out) ? 0 : 1;
+            case "report" -> new DisasterRunner(Path.of(args[1])).report(System.out) ? 0 : 1;
             case "trace" -> {
-                Scheduler.runMany(1, scheduler -> BadDay.run(scheduler, new Statistics()));
+                Scheduler.runMany(1, scheduler -> DisasterSchedule.run(scheduler, new Statistics()));
                 yield 0;
             }
             default -> throw new IllegalArgumentException("unknown command: " + args[0]);
@@ -95,11 +95,11 @@ final class BadDayRunner {
 
     /** Prints the merged statistics and the violations. Returns true if there are no violations or coverage gaps. */
     boolean report(PrintStream out) throws IOException {
-        Statistics statistics = BadDay.newStatistics();
+        Statistics statistics = DisasterSchedule.newStatistics();
         Set<Long> finished = readResults(statistics);
         SortedSet<Long> violating = new TreeSet<>(finished);
         violating.removeIf(seed -> !Files.exists(violationFile(seed)));
-        List<String> gaps = BadDay.findCoverageGaps(statistics);
+        List<String> gaps = DisasterSchedule.findCoverageGaps(statistics);
 
         out.println(statistics + "\n");
         gaps.forEach(out::println);

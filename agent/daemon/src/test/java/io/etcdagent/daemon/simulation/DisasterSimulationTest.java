@@ -9,23 +9,23 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Runs random {@link BadDay} schedules, and prints how often each command and each fault occurred. */
-class BadDaySimulationTest {
+/** Runs random {@link DisasterSchedule} schedules, and prints how often each command and each fault occurred. */
+class DisasterSimulationTest {
 
     private static final int MAX_ATTEMPTS = 30;
 
     @Tag("long")
     @Test
-    void badDay_preservesGuaranteesAndIsRepaired() {
-        Statistics statistics = BadDay.newStatistics();
+    void randomSchedule_preservesGuaranteesAndIsRepaired() {
+        Statistics statistics = DisasterSchedule.newStatistics();
 
-        Scheduler.runMany(100, scheduler -> BadDay.run(scheduler, statistics));
+        Scheduler.runMany(100, scheduler -> DisasterSchedule.run(scheduler, statistics));
 
         System.out.println(statistics);
     }
 
     static Stream<String> operationNames() {
-        return BadDay.operationNames();
+        return DisasterSchedule.operationNames();
     }
 
     /** Some operations succeed in only 1% of random schedules, so these schedules begin with the operation. */
@@ -38,8 +38,8 @@ class BadDaySimulationTest {
         for (long seed = 0; statistics.count(operation, Outcome.SUCCEEDED) == 0; seed++) {
             assertTrue(seed < MAX_ATTEMPTS, operation + " never succeeded");
             long currentSeed = seed;
-            Scheduler.runQuietly(() ->
-                    Scheduler.run(currentSeed, scheduler -> BadDay.runStartingWith(operation, scheduler, statistics)));
+            Scheduler.runQuietly(() -> Scheduler.run(
+                    currentSeed, scheduler -> DisasterSchedule.runStartingWith(operation, scheduler, statistics)));
         }
     }
 }
