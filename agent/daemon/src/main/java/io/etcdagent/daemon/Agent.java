@@ -82,7 +82,7 @@ final class Agent implements AutoCloseable {
         this.platform = platform;
         Time time = platform.time();
 
-        // Locks the directory, so that a second agent fails here.
+        // Lock the directory first, so that a second agent fails to start.
         stateDirectory = StateDirectory.lock(config.stateDirectory());
         EtcdUnit unit = platform.createUnit(config, stateDirectory);
         state = LocalState.load(stateDirectory.path(), platform.createOperationStore(stateDirectory), time);

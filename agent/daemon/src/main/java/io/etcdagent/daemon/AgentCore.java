@@ -81,7 +81,7 @@ public final class AgentCore implements AutoCloseable {
     /** Additional services that must start and stop at specific points in the lifecycle of the core. */
     public interface Extension {
 
-        /** An extension without any services. */
+        /** A no-op extension. */
         Extension NONE = new Extension() {};
 
         /** Returns the steps to apply to each health check, in order. */
@@ -310,8 +310,8 @@ public final class AgentCore implements AutoCloseable {
     public void close() {
         defragmentScheduler.ifPresent(DefragmentScheduler::close);
         rollouts.close();
-        // Close the operations first, because they may still have to start etcd and a worker can block on a hung backup
-        // disk.
+        // Close the operations before the workers. An operation may still have to start etcd, and closing a worker can
+        // block on a hung backup disk.
         operations.close();
         extension.closeWorkers();
         cluster.registry().close();

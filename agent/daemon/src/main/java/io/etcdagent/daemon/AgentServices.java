@@ -246,7 +246,7 @@ public final class AgentServices {
         return PeerUrlChange.find(member, configured.settings()).filter(change -> !change.isPossibleAlias());
     }
 
-    /** Returns whether an operation is running. If the agent exited now, the next process would have to resume it. */
+    /** Returns whether an operation is running. Exiting would force the next agent process to resume it. */
     private boolean isOperationRunning() {
         return core.operations().current().isPresent();
     }

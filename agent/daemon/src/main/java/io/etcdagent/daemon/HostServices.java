@@ -236,9 +236,7 @@ final class HostServices implements AgentCore.Extension {
         return state.operationStore().withoutExpectedFindings(host.preflight().check(cluster.latestView()));
     }
 
-    /**
-     * Returns the data directory, or empty if its location is uncertain, so that the wrong directory is never moved.
-     */
+    /** Returns the data directory. Returns empty if its location is uncertain, to avoid moving the wrong directory. */
     private Optional<DataDirectory> dataDirectory() {
         return config.member()
                 .filter(member -> member.settings().dataDirectory().certain())

@@ -183,7 +183,7 @@ public final class Main {
 
     /**
      * Runs the preflight check for the rescue timer. Only {@link #EXIT_UNSAFE_START} prevents the timer from starting
-     * etcd. The timer must still start etcd after any other failure.
+     * etcd. Any other exit status must not block the start.
      */
     private int checkStart(ConfigReport report) {
         if (report.config().isEmpty()) {
@@ -255,7 +255,7 @@ public final class Main {
             log.error("Uncaught exception in thread {}", thread.getName(), e);
             Runtime.getRuntime().halt(EXIT_FAILURE);
         });
-        // A signal is a clean exit, even during startup.
+        // Exit with status 0 on a signal, even during startup.
         AtomicInteger status = new AtomicInteger(0);
         try {
             Agent agent = new Agent(

@@ -67,7 +67,8 @@ public class Platform {
     /** Reads the command and settings of the unit's next start. Callers may execute the program in that command. */
     protected NextStart readNextStart(UnitName unit) throws UnitException {
         NextStart nextStart = discovery().readNextStart(unit);
-        // The unit's user may have changed since etcd-agent-adapt ran, and may be able to replace the program.
+        // The unit's user may have changed since etcd-agent-adapt ran, and that user may be able to replace the
+        // program.
         if (nextStart.user().isPresent() && isRoot()) {
             throw new UnitException("the agent runs as root, but " + unit + " runs as "
                     + nextStart.user().get()

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class SelfRestart {
 
-    /** Lets the response to the triggering request reach the client before the listeners are closed. */
+    /** Delays the exit so that the client that triggered the restart receives its response. */
     private static final Duration EXIT_DELAY = Duration.ofMillis(500);
 
     private static final String TLS_CHANGED = "etcd is now configured with different TLS files.";

@@ -100,8 +100,8 @@ public record AgentApi(
         /**
          * Starts an operation and returns immediately.
          *
-         * @param key repeating a request with the same key returns the same operation, even after an agent restart.
-         *     Reusing the key for a different request fails
+         * @param key the idempotency key. Repeating a request with the same key returns the same operation, even after
+         *     an agent restart. Reusing the key for a different request fails
          */
         OperationView start(OperationRequest request, Optional<IdempotencyKey> key, Caller caller) throws ApiException;
 

@@ -61,7 +61,7 @@ public final class HealthApi implements AgentApi.Health {
     /** Longer than a health check with unreachable members, but shorter than the client's request timeout. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(8);
 
-    /** If a preflight takes longer, the report contains the previous result. */
+    /** How long to wait for the preflight check. On timeout, the report contains the previous result. */
     private static final Duration PREFLIGHT_TIMEOUT = Duration.ofSeconds(1);
 
     /** Limits the number of requests waiting for a refresh, so that they cannot exhaust the worker threads. */
@@ -150,7 +150,7 @@ public final class HealthApi implements AgentApi.Health {
 
         Optional<CheckView> otherCluster = clusters.check(report.node().unit().name());
         // If a second cluster exists, the disruption record and the rollout may refer to a host that now belongs to it.
-        // If this node has no cluster, they are left over from a join that was rolled back.
+        // If this node has no cluster, both are left over from a join that was rolled back.
         boolean obsolete = otherCluster.isPresent() || report.cluster().id() == null;
         return new HealthReport(
                 report.cluster(),
@@ -276,8 +276,8 @@ public final class HealthApi implements AgentApi.Health {
     }
 
     /**
-     * Returns the reason if a disruption record degrades the cluster. A record blocks all other restarts, so it
-     * degrades the cluster even if every member is healthy.
+     * Returns the reason if the cluster is degraded because of a disruption record. A record blocks all other restarts,
+     * so the cluster is reported as degraded even if every member is healthy.
      */
     static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
         CachedDisruption.State state = cached.state();

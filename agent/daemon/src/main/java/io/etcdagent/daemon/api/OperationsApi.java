@@ -29,7 +29,7 @@ import java.util.function.Function;
 /** Starts, cancels and streams operations on the local member. */
 public final class OperationsApi implements AgentApi.Operations {
 
-    /** Shorter than the client's request timeout. */
+    /** Must be shorter than the client's request timeout. */
     private static final Duration GATE_CHECK_TIMEOUT = Duration.ofSeconds(4);
 
     private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(3);

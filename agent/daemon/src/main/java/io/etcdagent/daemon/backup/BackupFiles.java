@@ -46,9 +46,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Manages the backup files on this node.
  *
- * <p>Invariant: a file is renamed to its final name only after it has been verified. A backup is deleted only
- * immediately after a newer backup of the same cluster, with at least the same revision, has been verified. A backup
- * that is later found to be corrupt is renamed, never deleted.
+ * <p>Invariant: a file is renamed to its final name only after it has been verified. Old backups are deleted only right
+ * after the verification of a newer backup that is from the same cluster and has the same or a higher revision. A
+ * backup that is later found to be corrupt is renamed, never deleted.
  */
 public class BackupFiles {
 
@@ -236,8 +236,8 @@ public class BackupFiles {
 
     /**
      * Requests a restore rehearsal once a week. The request contains the key-value hash that the rehearsal hook must
-     * find in the restored backup. Hashing blocks writes on the member, so after a failure, such as a concurrent
-     * compaction, the next attempt is a day later.
+     * find in the restored backup. Hashing blocks writes on the member, so a failed attempt (for example, due to a
+     * concurrent compaction) is not retried for a day.
      */
     private void requestRehearsal(Backup backup, EtcdConnection member, long compactRevision) {
         AtomicFile request = new AtomicFile(directory.resolve("rehearsal"));

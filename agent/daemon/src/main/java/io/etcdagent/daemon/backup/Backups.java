@@ -81,7 +81,7 @@ public final class Backups implements AutoCloseable {
      * The latest verified backup of the cluster, as stored in etcd.
      *
      * @param memberId the hexadecimal ID of the member that was backed up
-     * @param startedAt the start time in ISO 8601, by the clock of that member's host
+     * @param startedAt the start time in ISO 8601, according to the clock of that member's host
      * @param durationMillis the time taken to create and verify the backup
      */
     @Json
@@ -269,7 +269,7 @@ public final class Backups implements AutoCloseable {
             updateCache(cache.get(keys.latestBackup(), CALL_TIMEOUT));
             claim = cache.get(keys.backupClaim(), CALL_TIMEOUT);
         } catch (EtcdException e) {
-            // Without a quorum the backup cannot be claimed.
+            // Without a quorum, the backup cannot be claimed.
             return POLL_INTERVAL;
         }
         Duration remaining = interval.minus(age());
@@ -330,9 +330,9 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
-     * Returns the position of the local member among the backup candidates, or empty if it may lack data. The member
-     * that created the last backup is ranked last among members of equal {@linkplain #priority priority}, so that
-     * backups are spread across disks.
+     * Returns the position of the local member among the backup candidates, or empty if the member may be missing data.
+     * The member that created the last backup is ranked last among members of equal {@linkplain #priority priority}, so
+     * that backups are spread across disks.
      *
      * @param lastMemberId the hexadecimal ID of the member that created the last backup
      */
@@ -370,7 +370,7 @@ public final class Backups implements AutoCloseable {
 
     /**
      * Returns a lower number for a better candidate. Followers precede the leader, which has the highest load. A member
-     * with an unconfirmed rollback claim is ranked last but not excluded, so that forged claims cannot prevent
+     * with an unconfirmed report of a rollback is ranked last but not excluded, so that forged reports cannot prevent
      * backups.
      */
     private static int priority(ClusterView cluster, MemberObservation candidate) {
@@ -652,7 +652,7 @@ public final class Backups implements AutoCloseable {
         }
     }
 
-    /** Creates an on-demand backup. Needs no claim, so that it also works after a loss of quorum. */
+    /** Creates an on-demand backup. No claim is required, so this also works after a loss of quorum. */
     private String backUpNow() throws SnapshotException {
         Optional<String> reason = findBlocker();
         if (reason.isPresent()) {

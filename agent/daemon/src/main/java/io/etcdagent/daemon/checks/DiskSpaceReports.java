@@ -117,7 +117,7 @@ public final class DiskSpaceReports implements AutoCloseable {
     }
 
     /**
-     * Returns whether a published report is still accurate enough. If the report shows enough space for a
+     * Returns whether a published report is still accurate enough. If the report shows enough space for
      * defragmentation, that much space must still be free. Otherwise, the reported value must be at most 25% below the
      * actual free space.
      */

@@ -55,10 +55,10 @@ public record HealthChecks(
     /** The usage of the quota, or of the open file limit, at which the check becomes critical. */
     private static final double CRITICAL_PERCENT = 95;
 
-    /** Fragmentation of smaller databases is harmless (upstream alert etcdDatabaseHighFragmentationRatio). */
+    /** Fragmentation is harmless below this database size (upstream alert etcdDatabaseHighFragmentationRatio). */
     private static final long MIN_FRAGMENTATION_DB_SIZE = 100L << 20;
 
-    /** The quota check warns at any usage if the quota will be reached sooner than this. */
+    /** The quota check warns if the quota will be reached within this time, regardless of current usage. */
     private static final Duration MIN_TIME_UNTIL_QUOTA = Duration.ofDays(1);
 
     /** Estimates beyond this limit are not meaningful. */
@@ -73,10 +73,10 @@ public record HealthChecks(
     /** The same window as etcd's upstream alerting rules. */
     private static final Duration LATENCY_WINDOW = Duration.ofMinutes(5);
 
-    /** With fewer samples, p99 is simply the maximum. */
+    /** Below this sample count, the p99 equals the maximum. */
     private static final long MIN_SAMPLES = 100;
 
-    /** The number of file descriptors that etcd reserves for internal use and does not offer to clients. */
+    /** The number of file descriptors that etcd reserves for internal use. */
     private static final long RESERVED_FILE_DESCRIPTORS = 150;
 
     private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
@@ -126,7 +126,7 @@ public record HealthChecks(
         }
     }
 
-    /** Builds a result that is a warning if the threshold is violated, or critical regardless of the threshold. */
+    /** Builds a result that is critical if {@code critical} is set, or else a warning if the threshold is violated. */
     private CheckView evaluate(Check check, double value, boolean critical, String message, String remedy) {
         return view(check, state(check.isViolated(value, threshold(check)), critical), message, value, remedy);
     }

@@ -174,8 +174,7 @@ public final class NodeMonitor implements AutoCloseable {
 
     /**
      * Takes a measurement and returns the delay until the next one. The delay is shorter after the first measurement,
-     * which lacks etcd's PID, and after a critical result, so that the node is not reported as degraded for longer than
-     * necessary.
+     * which lacks etcd's PID. It is also shorter after a critical result, so that a recovery is detected quickly.
      */
     private Duration poll() {
         boolean first = latest == null;

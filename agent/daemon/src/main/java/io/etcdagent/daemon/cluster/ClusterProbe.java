@@ -335,7 +335,8 @@ public final class ClusterProbe {
             return;
         }
         try {
-            // The members were queried in parallel, so only a later status of the leader is conclusive.
+            // The members were queried in parallel, so the leader's status may be older than a follower's. Query it
+            // again.
             EtcdConnection connection = connections.get(leader.endpoint().orElseThrow());
             connection.linearizableRead(deadline.remainingAtMost(CALL_TIMEOUT));
             MemberStatus status = connection.status(deadline.remainingAtMost(CALL_TIMEOUT));
@@ -553,9 +554,7 @@ public final class ClusterProbe {
                 : Optional.of("member " + status.memberId().hex());
     }
 
-    /**
-     * Performs a linearizable read and then fetches the member list. The read confirms the list only if it comes first.
-     */
+    /** Performs a linearizable read and then fetches the member list. The read must come first to confirm the list. */
     private static ProbeResponse queryDetails(EtcdConnection connection, MemberStatus status, Deadline deadline) {
         Optional<String> readFailure = Optional.empty();
         // A learner rejects linearizable reads, but its member list is still useful.

@@ -76,8 +76,7 @@ public record ClusterView(
     /**
      * Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID.
      *
-     * @param hasKnownMember whether it has a member that the agent has observed as a current or former member of its
-     *     own cluster
+     * @param hasKnownMember whether it contains a known current or former member of this agent's cluster
      */
     public record OtherCluster(URI endpoint, MemberList members, boolean hasKnownMember) {
 
@@ -414,8 +413,8 @@ public record ClusterView(
 
     /**
      * Returns why the member is unhealthy, as a sentence that names the member and has no final period. All members are
-     * unhealthy while the cluster has lost acknowledged writes, because stopping any member could remove the last copy
-     * of those writes.
+     * unhealthy if the cluster has lost acknowledged writes, because stopping any member could remove the last copy of
+     * those writes.
      */
     public Optional<String> unhealthyReason(Member member) {
         List<String> problems = problems(member);

@@ -32,14 +32,14 @@ final class FlapDetector {
 
     private static final int MIN_OUTAGES = 3;
 
-    /** A single sample may catch a member that has not learned the result of an election yet. */
+    /** One missed sample is not an outage, because the member may not have discovered a new leader yet. */
     private static final int MIN_MISSED_SAMPLES = 2;
 
     private record Outage(MemberId member, long endNanos, long term) {}
 
     private final Map<MemberId, Integer> missedSamples = new HashMap<>();
 
-    /** The members that have not been connected since this node was isolated. They reconnect at different times. */
+    /** The members that have not yet reconnected since this node was isolated. */
     private final Set<MemberId> reconnecting = new HashSet<>();
 
     private final Map<MemberId, String> processStartTimes = new HashMap<>();

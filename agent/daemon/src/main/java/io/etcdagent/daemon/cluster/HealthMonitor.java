@@ -53,7 +53,7 @@ public final class HealthMonitor implements AutoCloseable {
      */
     private static final int BUSY_INTERVALS = 4;
 
-    /** Allows the check in progress and the next check to finish. */
+    /** Long enough for both the check in progress and the next check to finish. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(35);
 
     /** Thrown when no fresh check is available. */

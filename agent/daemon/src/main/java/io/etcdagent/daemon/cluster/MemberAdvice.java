@@ -122,7 +122,7 @@ public final class MemberAdvice {
                 RollbackDetector.acceptStep("If the restore was intended").on(member.hostName()));
     }
 
-    /** Returns the step that adds the local host to the cluster of the given voters, which may be an empty list. */
+    /** Returns the step that adds the local host to the cluster of the given voters. The list may be empty. */
     public static NextStep joinStep(List<Member> voters) {
         return new NextStep("To add this host to " + (voters.isEmpty() ? "a" : "the") + " cluster", joinCommand(voters))
                 .optional();

@@ -106,7 +106,7 @@ public final class MemberCache {
         this.list = snapshot.map(Snapshot::list).orElse(null);
         this.localId = snapshot.flatMap(Snapshot::localId).orElse(null);
         this.writtenAtNanos = time.nanos();
-        // The age must include the agent's downtime, so use the wall clock. It may have been set back.
+        // The age must include the agent's downtime, so use the wall clock, which may have been set back.
         this.confirmedAtNanos = writtenAtNanos
                 - snapshot.map(previous -> Duration.between(previous.confirmedAt(), time.now())
                                 .toNanos())

@@ -143,7 +143,8 @@ public final class NewConnectionProbe {
             return Optional.empty();
         }
         EtcdHttp http = new EtcdHttp(peerTls, time::nanos);
-        // A member that is stopping also aborts connections. Retry once, because it refuses the second attempt.
+        // A member that is stopping also aborts connections. Retry once, because such a member refuses the second
+        // connection.
         for (int attempt = 0; attempt < 2; attempt++) {
             try {
                 // With TLS 1.3, a rejected client certificate is reported only after the handshake.

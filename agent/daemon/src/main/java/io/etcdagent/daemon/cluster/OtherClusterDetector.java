@@ -117,8 +117,8 @@ public final class OtherClusterDetector implements AutoCloseable {
     }
 
     /**
-     * Forgets the members seen so far. Call this after a switch to an unrelated cluster, so that the previous cluster
-     * is not reported as a split brain or a rebuild.
+     * Clears the history of observed members. Call this after a switch to an unrelated cluster, so that the previous
+     * cluster is not reported as a split brain or a rebuild.
      */
     public void forgetMembers() {
         forgetRequested.set(true);
@@ -234,8 +234,8 @@ public final class OtherClusterDetector implements AutoCloseable {
     }
 
     /**
-     * Returns whether a cluster with this cluster's ID is a fork. Its list is read both before and after this cluster's
-     * list, so a concurrent membership change is not mistaken for a fork.
+     * Returns whether the cluster at the URL, which has the same cluster ID, is a fork. Its member list is read both
+     * before and after this cluster's list, so a concurrent membership change is not mistaken for a fork.
      */
     private boolean isFork(ClusterView view, URI url, MemberList list) throws EtcdException {
         MemberList currentList = view.members().orElseThrow();
@@ -354,7 +354,7 @@ public final class OtherClusterDetector implements AutoCloseable {
     }
 
     /**
-     * Returns the step that rejoins a node whose etcd serves a cluster being discarded. The node's data is moved aside.
+     * Returns the step that rejoins a node whose current cluster is being discarded. The node's data is moved aside.
      */
     static NextStep rejoinStep(String purpose, String unit) {
         return new NextStep(
@@ -401,9 +401,9 @@ public final class OtherClusterDetector implements AutoCloseable {
     }
 
     /**
-     * Returns whether the other cluster was rebuilt from one of these members. A rebuild keeps its member's name and
-     * URLs, although the peer URLs may have been updated since. A repurposed host may serve an unrelated cluster, which
-     * this node must not join.
+     * Returns whether the other cluster was rebuilt from one of these members. A rebuild preserves the name and URLs of
+     * the source member, although the peer URLs may have been updated since. A repurposed host may serve an unrelated
+     * cluster, which this node must not join.
      */
     private static boolean isRebuiltFrom(Collection<Member> originalMembers, MemberList otherCluster) {
         return otherCluster.members().stream()

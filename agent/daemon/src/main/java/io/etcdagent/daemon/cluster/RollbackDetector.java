@@ -71,8 +71,9 @@ import org.slf4j.LoggerFactory;
  * operator accepts it ({@link Acceptance}).
  *
  * <p><b>Claims.</b> Any etcd client can write a high-water record. A finding that is read from a record, or derived
- * from a record's mark, is therefore only a claim. A claim is dropped when its record is deleted or no longer supports
- * it. An agent's own findings are kept on its disk, and are published again if their key is deleted.
+ * from a record's mark, is therefore treated as an unverified claim. A claim is dropped when its record is deleted or
+ * no longer supports the finding. An agent's own findings are kept on its disk, and are published again if their key is
+ * deleted.
  *
  * <p><b>Newer agents.</b> If a record has unknown fields, its known fields are still evaluated. The record is neither
  * overwritten nor deleted, and this agent refuses to stop members while the record exists.
@@ -89,7 +90,10 @@ public final class RollbackDetector implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(RollbackDetector.class);
 
-    /** The minimum log growth before a new mark is published. Otherwise each published mark would trigger the next. */
+    /**
+     * The minimum log growth before a new mark is published. Publishing a mark grows the log, so it would otherwise
+     * trigger another update.
+     */
     static final long MIN_PUBLISH_DELTA = 64;
 
     private static final Duration PUBLISH_INTERVAL = Duration.ofMinutes(1);
@@ -160,7 +164,7 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * A position that a member has reached according to a record in etcd. Any client can write that record.
+     * A log position that a member has reached according to a record in etcd, which any client can write.
      *
      * @param key the key of the record
      */
@@ -313,8 +317,9 @@ public final class RollbackDetector implements AutoCloseable {
      * newRaft 8211f1d0f64f3269 [peers: [], term: 5, commit: 1203, applied: 1000, lastindex: 1210, lastterm: 5]
      * </pre>
      *
-     * <p>The commit index in this line may be lower than the one reported before a crash, because it is not synced on
-     * its own. The last index cannot be lower, because entries are synced before the member proceeds.
+     * <p>The commit index in this line may be lower than the one reported before a crash, because a change to the
+     * commit index alone does not trigger an fsync. The last index cannot be lower, because entries are synced before
+     * the member proceeds.
      */
     record RaftStart(MemberId memberId, long lastTerm, long lastIndex) {
 
@@ -388,7 +393,7 @@ public final class RollbackDetector implements AutoCloseable {
     private @Nullable Loss lostWrites;
     private @Nullable Acceptance acceptance;
 
-    /** When this process applied the acceptance. Older observations may show the discarded data. */
+    /** The time at which this process applied the acceptance. Older observations may show the discarded data. */
     private @Nullable Long acceptedAtNanos;
 
     private @Nullable HealthObservation previousObservation;
@@ -482,8 +487,8 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Applies an acceptance by clearing the marks and findings that it covers, unless it or a later one was already
-     * applied. Thread-safe.
+     * Clears the marks and findings that an acceptance covers. Does nothing if the same or a later acceptance was
+     * already applied. Thread-safe.
      */
     public void apply(Acceptance newAcceptance) {
         mutex.run(() -> applyLocked(newAcceptance));
@@ -618,7 +623,8 @@ public final class RollbackDetector implements AutoCloseable {
                 || view.clusterMismatch().isPresent()) {
             return view;
         }
-        // Without a quorum, the detector's thread holds the lock for seconds, so take it only to record a rollback.
+        // Without a quorum, the detector's thread holds the lock for seconds, so acquire the lock only to record a
+        // rollback.
         RaftStart raftStart = readRaftStart(currentInvocation).orElse(null);
         if (raftStart == null) {
             return view;
@@ -778,7 +784,7 @@ public final class RollbackDetector implements AutoCloseable {
 
     /**
      * Returns whether an earlier observation was made during the current invocation. Every check queries the unit
-     * before the members, so this holds if the unit reported the same invocation ID then as it does now.
+     * before the members, so this holds if the unit reported the current invocation ID in that observation.
      */
     private static boolean isFromInvocation(String currentInvocation, HealthObservation observation) {
         return currentInvocation.equals(invocation(observation).orElse(null));
@@ -881,7 +887,7 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /**
-     * Checks for lost writes. A lagging status proves nothing, because the member may be slow or lack a quorum, so the
+     * Checks for lost writes. A lagging status is inconclusive, because the member may be slow or lack a quorum, so the
      * status is requested again after a linearizable read.
      */
     private void checkForLostWrites(HealthObservation observation, MemberList list) {
@@ -1093,8 +1099,8 @@ public final class RollbackDetector implements AutoCloseable {
     /**
      * Publishes new findings immediately and an advanced mark periodically. The local mark is published only after the
      * startup was checked against the mark already in etcd. The claims in the local record are carried over, because
-     * they may be findings that this agent lost with its disk. Claims from other records are not republished, so that
-     * they are dropped when their key is deleted.
+     * they may be this agent's own findings from before its disk was rolled back. Claims from other records are not
+     * republished, so that they are dropped when their key is deleted.
      */
     private void publish(MemberId id, PersistedState published, Optional<KeyValue> localEntry, EtcdFailover etcd)
             throws EtcdException {

@@ -70,8 +70,8 @@ public final class UnitHistory {
         }
 
         /**
-         * Returns whether the operation stopped the given invocation. If it was refused, canceled or failed at the
-         * final check, the checkpoint already shows the stop phase although etcd kept running.
+         * Returns whether the operation stopped the given invocation. If the operation was refused, was canceled or
+         * failed at the final check, the checkpoint already shows the stop phase although etcd kept running.
          */
         public boolean hasStopped(Optional<String> invocationId) {
             boolean stopSkipped =
@@ -100,12 +100,12 @@ public final class UnitHistory {
     public record Invocation(String bootId, @Nullable String id, boolean running) {
 
         /**
-         * Returns the external change between this observation and a later one. A change of unclear origin counts as
-         * external, because a false positive is preferable to a missed change.
+         * Returns the external change between this observation and a later one. A change of unclear origin is treated
+         * as external, because a false positive is preferable to a missed change.
          *
-         * <p>Only the two end states are compared. Once an operation has reached its stop phase, only a reboot counts
-         * as external, because the operation may stop and start etcd several times and reports the result itself. While
-         * its hook is running, a reboot does not count either, because the hook may have caused it.
+         * <p>Only the two end states are compared. Once an operation has reached its stop phase, only a reboot is
+         * treated as external, because the operation may stop and start etcd several times and reports the result
+         * itself. While the operation's hook is running, a reboot is also ignored, because the hook may have caused it.
          *
          * @param startPending whether the agent was about to start etcd outside an operation when this observation
          *     was made

@@ -276,7 +276,7 @@ final class ConfigParser {
         }
     }
 
-    /** Accepts "localhost" without resolving it. */
+    /** Parses a loopback address and port. Accepts "localhost" without resolving it. */
     private static InetSocketAddress parseLoopbackAddress(String text) {
         InetSocketAddress address = parseListenAddress(text.replaceFirst("^localhost:", "127.0.0.1:"));
         require(address.getAddress().isLoopbackAddress(), text);

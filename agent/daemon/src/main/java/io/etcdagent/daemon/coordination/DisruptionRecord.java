@@ -57,7 +57,8 @@ public final class DisruptionRecord {
 
         /** Returns a one-line description that names the member, the operation and the requester. */
         public String describe() {
-            // A stop or a reboot lock stays in the hook phase without running a hook, so the phase would be misleading.
+            // A stop or a reboot lock stays in the hook phase without running a hook, so showing the phase would be
+            // misleading.
             String phaseText = kind.needsExplicitStart() && phase == Phase.HOOK ? "" : ", phase " + phase.wireName();
             // A member that is being created has no ID yet, so the record contains its previous ID or a derived one.
             String member = kind.createsNewMember() ? memberName : memberName + " (" + memberId + ")";

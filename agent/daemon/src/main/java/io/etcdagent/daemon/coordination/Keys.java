@@ -49,7 +49,7 @@ public record Keys(String prefix) {
         return prefix + "/high-water/";
     }
 
-    /** Returns the key that describes the rebuild that created this cluster. */
+    /** Returns the key that records the rebuild from which this cluster originated. */
     public String rebuild() {
         return prefix + "/rebuild";
     }

@@ -241,9 +241,10 @@ public final class RestartLock {
         }
 
         /**
-         * Returns how long the lock may still be relied on. Zero or negative if it may already be lost.
+         * Returns how long the lock may still be relied on. The result is zero or negative if the lock may already be
+         * lost.
          *
-         * <p>The TTL, minus a margin, is counted on the local monotonic clock from when the last acknowledged
+         * <p>The TTL, minus a margin, is measured on the local monotonic clock from the time when the last acknowledged
          * keep-alive was <em>sent</em>. etcd keeps the lease at least that long, and extends it after each leader
          * change.
          */

@@ -63,7 +63,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
      */
     private static final Duration CACHE_TTL = Duration.ofMinutes(1);
 
-    /** Bounds the cache, because some of the keys to read are taken from values in etcd. */
+    /** Bounds the cache, because some cache keys are derived from untrusted values in etcd. */
     private static final long MAX_CACHED_CHARS = 512 << 10;
 
     private static final int MAX_CACHE_ENTRIES = 256;

@@ -1,5 +1,5 @@
 /**
- * Coordination between agents through etcd. The {@link RestartLock} determines which agent goes next. The {@link
+ * Coordination between agents through etcd. The {@link RestartLock} orders the competing agents. The {@link
  * DisruptionRecord} names the member that is down for maintenance and blocks all other stops. The {@link AgentRegistry}
  * lists the live agents.
  */

@@ -38,9 +38,9 @@ public final class DataReader {
     /**
      * The maximum number of concurrent reads, derived from the 32 MiB heap. The agent itself needs about 10 MiB, and
      * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB
-     * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot holds
-     * almost nothing, and a watch holds one 2 MiB response. The worst case, three scans and two watches, is 3 * 4.5 + 2
-     * * 2 = 17.5 MiB.
+     * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot uses
+     * negligible memory, and a watch holds one 2 MiB response. In the worst case, three scans and two watches use 17.5
+     * MiB.
      *
      * <p>Watches have a separate limit, because they can run for days and must not starve other reads.
      */
@@ -199,7 +199,7 @@ public final class DataReader {
         });
     }
 
-    /** Writes the statistics of each prefix, largest first, each followed by those of its child prefixes. */
+    /** Writes the statistics of each prefix, largest first. Each prefix is followed by its child prefixes. */
     void prefixes(PrefixesQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (scanner, lines) -> {

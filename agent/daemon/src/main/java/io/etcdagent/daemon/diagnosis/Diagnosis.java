@@ -33,8 +33,8 @@ final class Diagnosis {
     private record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
 
         /**
-         * Returns whether this match rules out a start. A log line alone is not always enough, because it may refer to
-         * the data of another member.
+         * Returns whether this match rules out a start. A log line alone is not always enough, because the line may
+         * refer to the data of another member.
          */
         boolean forbidsStart() {
             return failure.kind() == Kind.DATA && (proven || failure.recovery() == RecoveryAdvice.RECOMMENDED);
@@ -118,8 +118,8 @@ final class Diagnosis {
 
     private static boolean isRedundant(Match candidate, List<Match> matches, Evidence evidence) {
         return switch (candidate.failure().kind()) {
-            // An unproven data problem does not hide a maintenance stop: the operator may have replaced the data since
-            // the line was logged.
+            // An unproven data problem does not hide a maintenance stop, because the operator may have replaced the
+            // data since the line was logged.
             case UNIT_STATE ->
                 matches.stream()
                         .anyMatch(match -> match.forbidsStart()

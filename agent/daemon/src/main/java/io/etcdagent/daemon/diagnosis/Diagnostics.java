@@ -148,7 +148,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
             skippedChecks.add("Cannot determine whether etcd's settings have changed: " + e.getMessage());
         }
         member.flatMap(LocalMember::logFile).ifPresent(settingsFiles::remove);
-        // etcd writes to its data until the process exits.
+        // etcd writes to its data files until the process exits, so compare them with the exit time.
         return findChangeAfter(failedAt, settingsFiles)
                 .or(() -> findChangeAfter(
                         exitedAt, member.map(DiskReader::dataFiles).orElse(List.of())));

@@ -267,8 +267,8 @@ record DiskEvidence(
     }
 
     /**
-     * Met if the agents have detected a rollback, or if the WAL ends before the member's high-water mark. A claim is
-     * sufficient, because a full host restore also rolls back the agent's local state.
+     * Met if the agents have detected a rollback, or if the WAL ends before the member's high-water mark. An unverified
+     * claim in etcd is sufficient, because a full host restore also rolls back the agent's local state.
      */
     static ConditionResult rolledBack(Evidence evidence) {
         Optional<Claim> claim = rollbackClaim(evidence);
@@ -401,7 +401,7 @@ record DiskEvidence(
 
     /**
      * Returns whether another member may have been started with {@code --force-new-cluster}. That flag keeps the
-     * cluster ID, removes all other members, and drops the entries that the member had not committed
+     * cluster ID, removes all other members, and drops the entries that the restarted member had not committed
      * (restartAsStandaloneNode in etcd 3.5). New writes soon overtake the local commit index, and a compaction makes
      * the hashes incomparable, so the member list is the only lasting evidence.
      */

@@ -39,7 +39,7 @@ import org.jspecify.annotations.Nullable;
 public final class DiskReader {
 
     /**
-     * Applies to the WAL and to the database file separately. It is enough for about a gigabyte on a busy host, and
+     * The timeout for reading the WAL and, separately, the database file. It allows for about 1 GB on a busy host, and
      * both reads together stay within the 60 s timeout of etcd-agentctl.
      */
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(25);
@@ -187,7 +187,8 @@ public final class DiskReader {
     }
 
     /**
-     * Reads the WAL. Fails if it changes during the read, because a partial write by etcd would look like corruption.
+     * Reads the WAL. Fails if the files change during the read, because a partial write by etcd would look like
+     * corruption.
      */
     private synchronized WalSummary readWal(MemberFiles memberFiles) throws IOException {
         Map<Path, Map<String, Object>> files = fingerprints(memberFiles);

@@ -85,7 +85,7 @@ record Evidence(
             return new ConditionResult(Status.UNKNOWN, message);
         }
 
-        /** Returns MET if there is a message. Otherwise returns UNKNOWN, because missing evidence disproves nothing. */
+        /** Returns MET if there is a message. Otherwise returns UNKNOWN, because a lack of evidence is inconclusive. */
         static ConditionResult metIfPresent(Optional<String> message) {
             return message.map(ConditionResult::met).orElseGet(() -> unknown("No evidence was found."));
         }
@@ -294,8 +294,9 @@ record Evidence(
     }
 
     /**
-     * Met if etcd has been running for a while, and either has not become ready or fails to serve although it follows a
-     * leader. A ready member that does not respond may just be rejecting this agent's requests.
+     * Met if etcd has been running for longer than {@link #CATCH_UP_TIMEOUT}, and either has not become ready or fails
+     * to serve although it follows a leader. A ready member that does not respond may just be rejecting this agent's
+     * requests.
      */
     ConditionResult stalled() {
         UnitState unit = observation.unit().orElse(null);
@@ -328,8 +329,8 @@ record Evidence(
     }
 
     /**
-     * Met only if the loss of the quorum is proven, because a member that rejects this agent or is unreachable from it
-     * may still serve other clients.
+     * Met only if the loss of the quorum is proven, because a member that rejects this agent, or that this agent cannot
+     * reach, may still serve other clients.
      */
     ConditionResult noQuorum() {
         MemberList list = cluster().members().orElse(null);

@@ -102,7 +102,7 @@ final class NextSteps {
                 new NextStep("Check again", DIAGNOSE));
     }
 
-    /** Suggests a replacement only if the WAL belongs to another member, because any host can cause the log line. */
+    /** Suggests a replacement only if the WAL belongs to another member, because any host can trigger the log line. */
     static List<NextStep> resolveMemberIdMismatch(Evidence evidence) {
         if (DiskEvidence.memberIdMismatch(evidence).isMet()) {
             return List.of(new NextStep(
@@ -145,7 +145,8 @@ final class NextSteps {
     }
 
     /**
-     * Omits the step that stops etcd, because the recovery stops a stalled member itself once its gates have passed.
+     * Returns the steps that replace a stalled member. No stop step is needed, because the recovery stops etcd after
+     * its gates pass.
      */
     static List<NextStep> replaceStalledMember(Evidence evidence) {
         List<NextStep> steps = new ArrayList<>(
@@ -240,7 +241,7 @@ final class NextSteps {
     }
 
     /**
-     * Returns whether the agent is verifying a start. During that phase, it refuses another start and restarts a
+     * Returns whether the agent is verifying a start. During that phase, the agent refuses another start and restarts a
      * manually stopped etcd within seconds.
      */
     private static boolean isAgentStartingEtcd(Evidence evidence) {
@@ -251,7 +252,10 @@ final class NextSteps {
                 .isPresent();
     }
 
-    /** Crash recovery also keeps etcd running, without advancing the phase of the interrupted restart. */
+    /**
+     * Returns whether the agent would restart etcd after a manual stop. This includes crash recovery, which does not
+     * advance the phase of the interrupted restart.
+     */
     private static boolean wouldAgentUndoStop(Evidence evidence) {
         return isAgentStartingEtcd(evidence)
                 || evidence.lastOperation()

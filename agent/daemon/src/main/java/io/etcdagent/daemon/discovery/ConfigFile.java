@@ -105,7 +105,8 @@ public record ConfigFile(
 
     private boolean put(String name, Object value) {
         if (value instanceof Double number && Double.isFinite(number)) {
-            // Templates write large integers as floats. etcd's conversion to JSON turns them back into integers.
+            // Templating tools may render large integers as floats. etcd's conversion to JSON turns them back into
+            // integers.
             settings.put(name, BigDecimal.valueOf(number).stripTrailingZeros().toPlainString());
         } else if (value instanceof String || value instanceof Boolean || value instanceof Number) {
             settings.put(name, value.toString());

@@ -113,8 +113,8 @@ public final class EtcdDiscovery {
         EtcdCommand command = buildCommand(service, errors, unreadableFiles).unwrap();
         Optional<EtcdCommand> process = readRunningCommand(service, command, new ArrayList<>());
         if (process.isPresent() && joinArguments(process.get()).equals(joinArguments(command))) {
-            // systemctl prints arguments without quotes, so use those of the process to preserve empty arguments and
-            // spaces.
+            // systemctl prints arguments without quotes, so use the running process's arguments to preserve empty
+            // arguments and spaces.
             command = new EtcdCommand(process.get().argv(), command.origin(), command.environment(), command.script());
         }
         Path directory = workingDirectory(service);
@@ -294,7 +294,7 @@ public final class EtcdDiscovery {
         LocalMember member = LocalMember.of(effectiveSettings, runningCommand.orElse(nextCommand), certificates);
         problems.addAll(ConfigWarnings.checkNextStart(unit, nextCommand, nextSettings, runningSettings));
         problems.addAll(ConfigWarnings.checkMember(unit, member));
-        // The config file may have been read twice.
+        // Remove duplicate problems, because the config file may have been read twice.
         return new DiscoveryResult(
                 Optional.of(member),
                 user,

@@ -32,7 +32,7 @@ public final class EtcdOutput {
     }
 
     /**
-     * Returns whether this is etcd's "ready to serve client requests" line. etcd logs it after publishing its
+     * Returns whether the line is etcd's "ready to serve client requests" message. etcd logs it after publishing its
      * attributes through Raft, so it has applied all earlier entries (embed/serve.go in etcd).
      */
     public static boolean isReadyMessage(String line) {

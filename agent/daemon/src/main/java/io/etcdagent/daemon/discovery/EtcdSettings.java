@@ -108,8 +108,8 @@ public final class EtcdSettings {
     }
 
     /**
-     * Returns a copy that takes its sources from {@code definition} wherever the values are equal, because that is
-     * where an operator would change them.
+     * Returns a copy that takes its sources from {@code definition} wherever the values are equal, so that messages
+     * point to the file that an operator would edit.
      */
     EtcdSettings withSources(EtcdSettings definition) {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);

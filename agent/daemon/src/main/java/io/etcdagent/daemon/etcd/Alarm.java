@@ -24,7 +24,8 @@ public record Alarm(MemberId member, String kind) {
      * type has its own limit, so that many alarms of one type cannot hide those of another. All unrecognized types
      * share one limit.
      *
-     * @return the alarms in a stable order, because etcd's order varies between calls and would look like a change
+     * @return the alarms in a stable order, because etcd's order varies between calls and could be mistaken for a
+     *     change
      */
     public static List<Alarm> limit(List<Alarm> alarms) {
         Comparator<Alarm> order = Comparator.comparing(Alarm::member).thenComparing(Alarm::kind);

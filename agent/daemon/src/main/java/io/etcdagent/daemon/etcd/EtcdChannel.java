@@ -96,7 +96,10 @@ final class EtcdChannel {
         });
     }
 
-    /** Closes the channel if it is still current. A replaced channel stays open because it may have active watches. */
+    /**
+     * Closes the channel if it is still the current one. A replaced channel stays open because it may have active
+     * watches.
+     */
     private synchronized void drop(ManagedChannel channel) {
         if (!closed && channel.equals(current)) {
             current = null;

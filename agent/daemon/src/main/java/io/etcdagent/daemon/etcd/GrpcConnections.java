@@ -158,7 +158,7 @@ public final class GrpcConnections implements EtcdConnections {
 
     /**
      * Sets the address and the authority for TLS verification. gRPC rejects host names that {@link URI} cannot parse,
-     * so those are resolved here, once per channel, and passed as the authority.
+     * so such a name is resolved here, once per channel, and the original name is passed as the authority.
      */
     private static NettyChannelBuilder builderForAddress(URI endpoint) {
         String host = UrlHost.of(endpoint);

@@ -22,8 +22,8 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
     private static final Pattern URL = Pattern.compile("[a-z]{1,5}://[\\p{L}0-9_.:/@%\\[\\]-]{1,300}");
 
     /**
-     * Converts an untrusted entry. A malformed name or URL does not invalidate the entry, because the member still counts
-     * toward the quorum: the name is sanitized and the URL is omitted.
+     * Converts an untrusted entry. A malformed name is sanitized and a malformed URL is omitted. The entry itself is
+     * kept, because the member still counts toward the quorum.
      */
     static Member of(io.etcd.jetcd.api.Member member) {
         String name = member.getName();

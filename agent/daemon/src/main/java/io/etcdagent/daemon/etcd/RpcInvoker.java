@@ -36,8 +36,9 @@ import org.jspecify.annotations.Nullable;
  * quorum, and calls that need no user must work without one. etcd discards simple tokens on shutdown and five minutes
  * after their last use.
  *
- * <p>etcd does not reject a call without a token if the client has a certificate, but uses the certificate's common
- * name as the user. If a login is configured as well, calls therefore carry a placeholder token until the first login.
+ * <p>If a call has no token and the client has a certificate, etcd uses the certificate's common name as the user
+ * instead of rejecting the call. If a login is configured as well, calls therefore carry a placeholder token until the
+ * first login.
  */
 final class RpcInvoker {
 
@@ -188,8 +189,8 @@ final class RpcInvoker {
     }
 
     /**
-     * Returns the token for a new stream, or null if there is none. Streams are not retried, so this logs in first if
-     * the last token was rejected, or if etcd would use the certificate instead.
+     * Returns the token for a new stream, or null if there is none. Streams are not retried, so this method logs in
+     * first if the last token was rejected, or if etcd would otherwise authenticate the client by its certificate.
      *
      * @throws StatusRuntimeException if the login fails
      */

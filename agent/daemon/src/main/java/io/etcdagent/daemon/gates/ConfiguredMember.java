@@ -30,7 +30,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         /** The node has an entry. An unstarted entry is left over from a previous attempt to add the node. */
         record Listed(Member member) implements Membership {}
 
-        /** The node's member was removed from the cluster. */
+        /** The node's member has been removed from the cluster. */
         record Removed(MemberId id) implements Membership {}
 
         /** The settings and the member list contradict each other. */
@@ -43,8 +43,9 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
     }
 
     /**
-     * Returns a copy with an ID derived from the peer URLs if the member has neither a known ID nor an entry in the list,
-     * as on a reinstalled host. The ID identifies the recovering node to other agents until etcd assigns a real one.
+     * Returns a copy with an ID derived from the peer URLs if the member has neither a known ID nor an entry in the
+     * list, as on a reinstalled host. The ID identifies the recovering node to other agents until etcd assigns a real
+     * one.
      */
     public ConfiguredMember withFallbackId(Optional<MemberList> memberList) {
         if (lastKnownId.isPresent()

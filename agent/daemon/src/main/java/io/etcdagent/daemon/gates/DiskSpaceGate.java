@@ -18,8 +18,8 @@ import java.util.OptionalLong;
 import java.util.Set;
 
 /**
- * Checks that a member's disk has room for the temporary database file that a defragmentation writes. Otherwise etcd
- * before 3.6 may panic, and the partial file fills the disk (etcd issues 15001 and 18810).
+ * Checks that a member's disk has room for the temporary database file that a defragmentation writes. Without enough
+ * space, etcd versions before 3.6 may panic, and the partial file fills the disk (etcd issues 15001 and 18810).
  */
 public final class DiskSpaceGate {
 
@@ -29,8 +29,8 @@ public final class DiskSpaceGate {
     private DiskSpaceGate() {}
 
     /**
-     * Checks the local member before a defragmentation. The gate is hard if the free space is known, and soft if the agent
-     * cannot measure it.
+     * Checks the local member before a defragmentation. The gate is hard if the free space is known, and soft if the
+     * agent cannot measure it.
      */
     public static GateView checkLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
         Optional<MemberStatus> status = cluster.localId().flatMap(cluster::status);

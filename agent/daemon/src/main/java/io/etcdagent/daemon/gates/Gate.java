@@ -37,7 +37,7 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
                 .toList());
     }
 
-    /** Clears the cause of each result if the gate that it refers to did not fail. */
+    /** Clears each result's cause unless the gate named as the cause also failed. */
     static List<GateView> pruneCauses(List<GateView> results) {
         return results.stream()
                 .map(gate -> results.stream().anyMatch(gate::isCausedBy) ? gate : gate.withoutCause())
@@ -73,8 +73,8 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
     }
 
     /**
-     * Returns the name and evidence of each root cause on one line, for logs and progress messages. The text consists of
-     * complete sentences.
+     * Returns the name and evidence of each root cause on one line, for logs and progress messages. The text consists
+     * of complete sentences.
      */
     public static String summary(List<GateView> failedGates) {
         List<GateView> causes = GateView.rootCauses(failedGates);

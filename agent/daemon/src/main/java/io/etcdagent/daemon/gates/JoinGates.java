@@ -75,7 +75,7 @@ public final class JoinGates {
     private JoinGates() {}
 
     /**
-     * The state of this host, which does not depend on the cluster to join.
+     * The state of this host, which does not depend on the target cluster.
      *
      * @param observation a fresh observation of the unit, and of the agent's current cluster
      * @param configuredMember the new member according to etcd's settings
@@ -256,8 +256,9 @@ public final class JoinGates {
     }
 
     /**
-     * Passes unless this host has a member in the cluster, or runs a member of another cluster. IDs alone do not prove
-     * membership. etcd derives them from the settings, so a reinstalled host can bootstrap with the IDs it had before.
+     * Passes unless this host has a member in the target cluster or runs a member of another cluster. IDs alone do not
+     * prove membership, because etcd derives them from the settings and a reinstalled host can bootstrap with its
+     * previous IDs.
      */
     private static GateResult notAMember(JoinContext context) {
         if (!(context.host().localData() instanceof LocalData.Present data)) {

@@ -26,9 +26,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 
-/**
- * The gates for changing the local member's peer URLs. They consist of the restart gates and checks of the new URLs.
- */
+/** The gates for changing the local member's peer URLs. These are the restart gates plus checks of the new URLs. */
 public final class PeerUrlGates {
 
     /**
@@ -49,7 +47,8 @@ public final class PeerUrlGates {
     /**
      * Evaluates all gates.
      *
-     * @param preflight a check of etcd's next start, which includes whether the peer certificate covers the new URLs
+     * @param preflight the preflight report for etcd's next start, including whether the peer certificate covers the
+     *     new URLs
      */
     public static List<GateView> check(StopContext context, PreflightReport preflight, Set<GateId> overrides) {
         ClusterView cluster = context.observation().cluster();

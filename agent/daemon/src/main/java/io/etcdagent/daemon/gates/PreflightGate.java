@@ -13,7 +13,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** Allows etcd to be stopped or started only if the preflight accepts its next start. */
+/** Allows etcd to be stopped or started only if the preflight for its next start passes. */
 public final class PreflightGate {
 
     private PreflightGate() {}
@@ -23,7 +23,7 @@ public final class PreflightGate {
         return evaluate(report, report.restartBlockers());
     }
 
-    /** Checks a start. Only an unsafe start is refused: if etcd merely fails to start, its own error is reported. */
+    /** Checks a start. Only an unsafe start is refused. Any other startup failure is reported by etcd itself. */
     public static GateView checkStart(PreflightReport report) {
         return evaluate(report, report.startBlockers());
     }

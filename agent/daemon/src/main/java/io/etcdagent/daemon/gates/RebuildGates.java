@@ -70,8 +70,9 @@ public final class RebuildGates {
         }
 
         /**
-         * Returns the IDs of the members that are in the local data but not in the agent's member list, which can be
-         * half a minute older. Data that lags behind the cluster is ignored, because its members may have been removed.
+         * Returns the IDs of the members that are in the local data but not in the agent's member list, which can be up
+         * to 30 seconds older than the data. Data that lags behind the cluster is ignored, because its members may have
+         * been removed.
          */
         private List<String> findUnlistedMembers() {
             MemberList list = observation.cluster().members().orElse(null);
@@ -179,7 +180,7 @@ public final class RebuildGates {
          * The number of writes that are only in the WAL.
          *
          * @param committed the committed writes, which etcd applies when it starts
-         * @param uncommitted the later writes, which cannot be applied without a quorum
+         * @param uncommitted the uncommitted writes, which cannot be applied without a quorum
          */
         record Backlog(long committed, long uncommitted) implements WalState {}
 

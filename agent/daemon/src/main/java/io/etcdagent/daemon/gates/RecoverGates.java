@@ -172,7 +172,7 @@ public final class RecoverGates {
         if (cluster.members().isPresent()
                 && cluster.isListStale()
                 && cluster.clusterMismatch().isEmpty()) {
-            // The members may have a quorum and only reject this agent.
+            // The members may have a quorum but reject this agent's requests.
             return fail(
                     "The cluster has no quorum (last seen " + cluster.listAge().toSeconds()
                             + " s ago), so no member can be removed or added.",
@@ -220,8 +220,8 @@ public final class RecoverGates {
     }
 
     /**
-     * Passes if the member does not respond and its unit is down or crash-looping, or if it is stalled. A serving member
-     * is never replaced.
+     * Passes if the member does not respond and its unit is down or crash-looping, or if it is stalled. A serving
+     * member is never replaced.
      */
     private static GateResult memberDead(OtherMembers others, RecoverContext context) {
         HealthObservation observation = context.observation();
@@ -268,8 +268,8 @@ public final class RecoverGates {
 
     /**
      * Passes if the other healthy voters form a quorum. The quorum then holds throughout the recovery: the removal does
-     * not increase the quorum size, a learner does not count, and the promotion adds a healthy voter. A single other
-     * voter is enough if the local node is not a voter.
+     * not increase the quorum size, a learner does not count toward it, and the promotion adds a healthy voter. A
+     * single other voter is enough if the local node is not a voter.
      */
     private static GateResult quorumAfterStop(OtherMembers others) {
         List<Member> voters = others.voters();
@@ -335,7 +335,7 @@ public final class RecoverGates {
         return etcdBinary(context.joinSupport(), manualSteps(context));
     }
 
-    /** Passes if the agent can run etcd itself. Otherwise lists the steps that replace the member manually. */
+    /** Passes if the agent can run etcd directly. Otherwise, lists the steps for a manual replacement. */
     static GateResult etcdBinary(JoinSupport support, NextStep[] manualSteps) {
         if (support instanceof JoinSupport.Supported supported) {
             return pass("The agent can run " + supported.program() + " to copy the data from the other members.");

@@ -29,7 +29,7 @@ import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
-/** The gates for permanently removing a member: the local one (leave), or a dead one on another host (remove). */
+/** The gates for permanently removing the local member ({@code leave}) or a dead remote member ({@code remove}). */
 public final class RemovalGates {
 
     /** The gates of the {@code remove} command, in display order. */

@@ -30,7 +30,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The gates that verify a member after its start. They are polled and keep state between checks: the first commit index
- * that the leader reported after the start, and the time since which all other gates have passed. Not thread-safe.
+ * that the leader reported after the start, and the start of the settle period. Not thread-safe.
  */
 public final class StartGates {
 
@@ -39,7 +39,7 @@ public final class StartGates {
      *
      * @param members empty if the members are unknown or the operation changes them
      * @param commitIndex 0 if unknown
-     * @param allowLearner whether the member may be a learner; a replacement must end as a voter
+     * @param allowLearner whether the member may be a learner; a replacement member must become a voter
      */
     public record StartExpectation(Set<MemberId> members, long commitIndex, boolean allowLearner) {
 
@@ -109,16 +109,16 @@ public final class StartGates {
         if (expectation.commitIndex() > 0) {
             results.add(toView(GateId.DATA_NOT_BEHIND, dataNotBehind(cluster)));
         }
-        // NOSPACE is cluster-wide and unrelated to this start. Waiting for it would deadlock, because the alarm
-        // cannot be cleared while a member is down for maintenance.
+        // NOSPACE is cluster-wide and unrelated to this start. Waiting for it to clear would deadlock, because the
+        // alarm cannot be cleared while a member is down for maintenance.
         results.add(toView(GateId.NO_ALARM, StopGates.noAlarm(cluster, Set.of("NOSPACE"))));
         results.add(toView(GateId.SETTLED, settled(Gate.failed(results))));
         return Gate.pruneCauses(results);
     }
 
     /**
-     * Returns whether the member is up and has caught up, but its membership or data differs from before the stop. Waiting
-     * does not resolve such a failure.
+     * Returns whether the member is up and has caught up, but its membership or data differs from before the stop.
+     * Waiting does not resolve such a failure.
      */
     public static boolean isMismatch(List<GateView> failedGates) {
         List<GateView> relevantGates =
@@ -193,8 +193,8 @@ public final class StartGates {
     }
 
     /**
-     * A linearizable read proves that the member is connected to a quorum. A learner cannot serve such reads and is verified
-     * by its applied index instead.
+     * A linearizable read proves that the member is connected to a quorum. A learner cannot serve such reads and is
+     * verified by its applied index instead.
      */
     private GateResult linearizableRead(ClusterView cluster) {
         Optional<MemberStatus> status = cluster.status(memberId);

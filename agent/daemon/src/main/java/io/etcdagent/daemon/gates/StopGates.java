@@ -260,7 +260,7 @@ public final class StopGates {
                         .withCause(GateId.NO_OTHER_DISRUPTION);
     }
 
-    /** The local member is not checked, because a restart may be the way to repair it. */
+    /** The local member is not checked, because it may need a restart to become healthy. */
     static GateResult othersHealthy(OtherMembers others) {
         if (others.unhealthyVoters().isEmpty()) {
             return pass(
@@ -385,7 +385,7 @@ public final class StopGates {
 
     /**
      * Passes if no other voter lags by more than {@link #MAX_LAG}. While the local member is down, a lagging voter
-     * would delay every write and its own reads.
+     * would delay all writes, as well as the reads that it serves.
      */
     static GateResult caughtUp(OtherMembers others) {
         long commitIndex = others.cluster().maxCommitIndex();
@@ -488,9 +488,9 @@ public final class StopGates {
     }
 
     /**
-     * Passes if the member at the local endpoint is the one that the local unit runs and that the operation was
-     * requested for. The other gates exclude the member at the local endpoint. If the endpoint pointed to a remote
-     * member, the stop would take down a member that those gates had counted toward the quorum.
+     * Passes if the member at the local endpoint matches both the local unit's member and the operation's target. The
+     * other gates exclude the member at the local endpoint. If the endpoint pointed to a remote member, the stop would
+     * take down a member that those gates had counted toward the quorum.
      */
     private static GateResult sameMember(OtherMembers others, StopContext context) {
         ClusterView cluster = context.cluster();

@@ -19,8 +19,8 @@ public final class AuditLog {
     private static final int MAX_BODY_LENGTH = 2000;
 
     /**
-     * The limit per minute. It allows a client to call every route once, and caps typical output at about 100 KiB per
-     * minute.
+     * The per-client limit per minute. It allows a client to call every route once, and caps typical output at about
+     * 100 KiB per minute.
      */
     private static final int MAX_LINES_PER_CLIENT = 60;
 

@@ -8,8 +8,8 @@ import io.netty.handler.codec.http.HttpHeadersFactory;
 import io.netty.handler.codec.http.TooLongHttpHeaderException;
 
 /**
- * Limits the number of header or trailer fields of a request. Netty limits only their total size, but a field of three
- * bytes occupies more than 100 bytes of heap.
+ * Limits the number of header or trailer fields of a request. Netty limits only their total size, but a three-byte
+ * field occupies more than 100 bytes of heap.
  */
 record BoundedHeadersFactory(DefaultHttpHeadersFactory delegate) implements HttpHeadersFactory {
 

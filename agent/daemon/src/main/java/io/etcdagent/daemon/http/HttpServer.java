@@ -80,8 +80,8 @@ public final class HttpServer implements AutoCloseable {
      * The resource limits of a server.
      *
      * @param maxUnboundedBodies the maximum number of concurrent response bodies that continue until the client
-     *     disconnects, such as watches. Event streams do not count. The agent runs only a few watches at a time, so the
-     *     remote limit must leave capacity for local clients
+     *     disconnects, such as watches. Event streams do not count. The agent supports only a few concurrent watches,
+     *     so the remote limit must leave capacity for local clients
      * @param maxBoundedBodies the maximum number of concurrent streamed response bodies of finite length
      */
     public record Limits(

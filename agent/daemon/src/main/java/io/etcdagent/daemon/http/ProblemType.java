@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The RFC 9457 problem types of the API. Clients depend on the type URI, so constants must not be renamed or change
- * their meaning.
+ * The RFC 9457 problem types of the API. Clients depend on the type URI, so the names and meanings of these constants
+ * must not change.
  */
 public enum ProblemType implements WireEnum {
     BAD_REQUEST(400, "Bad request"),

@@ -46,7 +46,8 @@ import org.slf4j.LoggerFactory;
  * clients cannot starve the control socket.
  *
  * <p>The agent does not depend on this listener. If the files are unusable or the address is unavailable, the listener
- * reports the error and retries. Once open, it keeps its previous files if they are replaced with unusable ones.
+ * reports the error and retries. Once open, the listener keeps its current certificates if the files are replaced with
+ * invalid ones.
  *
  * <p>Client certificates are validated for the lifetime of a connection, not only during the handshake.
  */

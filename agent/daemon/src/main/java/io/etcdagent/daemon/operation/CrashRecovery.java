@@ -41,8 +41,8 @@ import org.slf4j.LoggerFactory;
  *   <li>A hook is still running: etcd is started after the hook exits.
  *   <li>The agent may have stopped etcd: etcd is started now or, if that is unsafe, kept stopped until an operator
  *       starts it. All remaining cases need the disruption record, and therefore a quorum.
- *   <li>The guard has let a systemd job stop etcd: etcd is never started, and the record is removed once systemd has no
- *       job for the unit and the member passes the start gates.
+ *   <li>The guard has allowed a systemd job to stop etcd: etcd is never started, and the record is removed once systemd
+ *       has no job for the unit and the member passes the start gates.
  *   <li>The checkpoint shows an explicit stop: the member stays down, unless the stop never took effect. The same
  *       applies to a reboot lock until the host has rebooted.
  *   <li>Only the record shows an explicit stop: the member stays down, unless it is running and may never have been
@@ -62,7 +62,7 @@ final class CrashRecovery {
     /** How long one pass waits for the start gates, not counting the settle time. */
     private static final Duration PASS_TIMEOUT = Duration.ofSeconds(10);
 
-    /** etcd is started if a hook's state stays unreadable for this long, even though the hook may be running. */
+    /** How long a hook's state may be unreadable before etcd is started, even if the hook is still running. */
     private static final Duration HOOK_STATE_TIMEOUT = Duration.ofSeconds(30);
 
     private static final PendingWork START_FAILED =
@@ -103,7 +103,7 @@ final class CrashRecovery {
     /** Shared by all passes, because a member can be down for hours while a pass takes seconds. */
     private final RescueTimerRenewal timer;
 
-    /** The deadline of a hook that a previous agent process started. The timeout restarts with this process. */
+    /** The deadline of a hook that a previous agent process started. The timeout is reset when the agent restarts. */
     private @Nullable Deadline hookDeadline;
 
     private @Nullable Deadline hookStateDeadline;
@@ -198,8 +198,8 @@ final class CrashRecovery {
     }
 
     /**
-     * Advances a reboot lock to the start phase once the host has rebooted, because the member is then expected to come
-     * up.
+     * Advances a reboot lock to the start phase once the host has rebooted, because the member is then expected to
+     * start.
      */
     private OperationCheckpoint advanceIfRebooted(OperationCheckpoint checkpoint) {
         return checkpoint.kind() == OperationKind.REBOOT_LOCK
@@ -255,15 +255,15 @@ final class CrashRecovery {
     private static PendingWork pendingWorkWithoutRecord(
             LocalNode node, @Nullable OperationCheckpoint running, CoordinationException readError) {
         if (running == null) {
-            // There is no known pending work. Any request to stop a member will hit the same read error and fail its
-            // gates.
+            // There is no known pending work. Any request to stop a member will encounter the same read error and fail
+            // its gates.
             return new PendingWork.None();
         }
         if (running.needsExplicitStart()) {
             return new PendingWork.Maintenance(
                     describeStop(node.label(), running), running.kind() == OperationKind.GUARD);
         }
-        // The quorum may be permanently lost, so this state must allow a rebuild.
+        // The quorum may be permanently lost, so a rebuild must still be accepted.
         return new PendingWork.MemberUnhealthy(readError.getMessage());
     }
 
@@ -345,7 +345,8 @@ final class CrashRecovery {
             return new PendingWork.Cleanup(Notice.of(name + " had no effect and was cleaned up."), /* done= */ true);
         } catch (CoordinationException | OperationStoreException e) {
             Notice notice = Notice.of(name + " had no effect but cannot be cleaned up yet: " + e.getMessage());
-            // If a previous stop keeps the member down, the quorum may depend on it, so a start must be accepted.
+            // If a previous stop keeps the member down, a start request must be accepted, because the quorum may depend
+            // on this member.
             return replacement.keepsMemberDown()
                     ? new PendingWork.Maintenance(notice.withNext(NextCommands.START))
                     : new PendingWork.MemberUnhealthy(notice);
@@ -415,7 +416,8 @@ final class CrashRecovery {
             }
             if (!hookDeadline.isExpired()) {
                 hookStateDeadline = null;
-                // The previous process may have armed the timer almost five minutes ago, so it may be about to fire.
+                // The previous process may have armed the timer almost five minutes ago, so the timer may be about to
+                // fire.
                 timer.ensureStarted();
                 timer.renewIfDue();
                 return true;
@@ -512,7 +514,8 @@ final class CrashRecovery {
 
     /**
      * Writes the final phase of a stop or a reboot lock to its record, in case the operation failed to do so.
-     * {@code etcd-agentctl reboot-lock} uses that phase to recognize a held lock and a member that must not be started.
+     * {@code etcd-agentctl reboot-lock} uses that phase to detect that the lock is held and that the member must not be
+     * started.
      */
     private void completeRecord(StoredDisruption record) {
         try {

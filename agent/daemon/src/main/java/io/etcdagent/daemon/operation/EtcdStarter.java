@@ -19,7 +19,7 @@ public final class EtcdStarter {
     }
 
     /**
-     * Asks systemd to start etcd, without waiting for the result.
+     * Queues a systemd start job for etcd without waiting for the result.
      *
      * @throws UnsafeStartException if etcd is not running and must not be started
      * @throws UnitException if systemd rejected the request or the preflight could not run; a retry may succeed

@@ -11,10 +11,10 @@ import io.etcdagent.protocol.Phase;
 import java.util.List;
 
 /**
- * Lets another program stop etcd. Writes a disruption record like a {@link StopOperation}, but leaves the stop to a
- * reboot ({@link OperationKind#REBOOT_LOCK}) or to a pending systemd job ({@link OperationKind#GUARD}).
- * {@link CrashRecovery} removes the record once the member is healthy again. A {@link StartOperation} can remove it at
- * any time.
+ * Allows another program to stop etcd. Writes a disruption record like a {@link StopOperation}, but leaves the stop to
+ * a reboot ({@link OperationKind#REBOOT_LOCK}) or to a pending systemd job ({@link OperationKind#GUARD}).
+ * {@link CrashRecovery} removes the record once the member is healthy again. A {@link StartOperation} can remove the
+ * record at any time.
  *
  * <p>This operation never starts or stops a unit. Doing so would replace the pending job, and systemd rejects these
  * requests during shutdown.
@@ -55,7 +55,7 @@ final class ExternalStopOperation extends Operation {
             run.recordInvocationId();
             stop.writeRecord();
             stop.recheckAndCommit();
-            // Checkpointed before the caller is notified, because the agent must find the lock after a crash or a
+            // Write the checkpoint before notifying the caller, because the agent must find the lock after a crash or a
             // reboot.
             run.enterPhase(Phase.HOOK, "recording that etcd can be stopped");
             return OperationResult.of(OperationState.SUCCEEDED, describeSuccess());

@@ -29,8 +29,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Collects the inputs of the stop gates and evaluates them, for dry runs, for rollouts, and before each critical step
- * of an operation.
+ * Collects the inputs of the stop gates and evaluates the gates. Used by dry runs and rollouts, and before each
+ * critical step of an operation.
  */
 public final class GateCheck implements OperationGates {
 
@@ -73,7 +73,7 @@ public final class GateCheck implements OperationGates {
         return GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()));
     }
 
-    /** Returns the given gates and the start gates that can be overridden. */
+    /** Returns the given gates plus the overridable start gates. */
     public static Set<GateId> overridableWithStartGates(Set<GateId> gates) {
         Set<GateId> overridable = new TreeSet<>(gates);
         overridable.addAll(StartGates.overridable());

@@ -49,10 +49,13 @@ public final class Guard {
     /** A smaller cluster loses its quorum when any voter stops. */
     private static final int MIN_VOTERS = 3;
 
-    /** Much longer than a leadership transfer, but short enough that an exempt job is delayed by less than a second. */
+    /**
+     * The timeout is much longer than a leadership transfer, but short enough that an exempt job is delayed by less
+     * than a second.
+     */
     private static final Duration READ_TIMEOUT = Duration.ofMillis(500);
 
-    /** Longer than an election, during which all waiting jobs would otherwise become exempt at the same time. */
+    /** Must exceed the duration of an election, or all waiting jobs would become exempt during the election. */
     private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(10);
 
     /** An operation that loses the race for the restart lock leaves the queue after this time. */
@@ -77,7 +80,7 @@ public final class Guard {
 
     private volatile @Nullable Refusal lastRefusal;
 
-    /** The local member was serving during a recent request and is assumed to be serving until this deadline. */
+    /** The deadline until which the local member is assumed to be serving, based on a recent request. */
     private volatile Deadline servingUntil;
 
     public Guard(LocalEtcd localEtcd, HealthMonitor health, GateCheck gates, Operations operations, Time time) {
@@ -114,7 +117,7 @@ public final class Guard {
 
     /**
      * Returns why the job is exempt from the lock, or empty if it is not exempt. Uses the cached health check result,
-     * because a new check can be slow.
+     * because a fresh check can be slow.
      */
     private Optional<String> findExemption() throws InterruptedException {
         if (localEtcd.unit().isStopRequested() || isHookRunning()) {

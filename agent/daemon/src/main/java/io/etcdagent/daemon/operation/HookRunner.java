@@ -26,7 +26,7 @@ public record HookRunner(Hooks hooks, Duration timeout) {
     /** The initial interval is short, so that a short hook does not prolong the downtime. */
     private static final Duration INITIAL_POLL_INTERVAL = MAX_POLL_INTERVAL.dividedBy(16);
 
-    /** Hook output is published as events, and a flood of events must not delay the start of etcd. */
+    /** Limits the hook output that is published as events, so that a flood of events cannot delay etcd's start. */
     private static final int MAX_OUTPUT_LINES = 1000;
 
     /**

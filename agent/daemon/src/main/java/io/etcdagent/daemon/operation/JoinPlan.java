@@ -13,8 +13,9 @@ import org.jspecify.annotations.Nullable;
  * @param target the cluster to join
  * @param origin the agent's previous cluster, or null if there was none
  * @param replaced the member that this host replaces, if any
- * @param startOnUndo whether etcd was running, so that an undo starts it again
- * @param unblockOnUndo whether etcd had data and was allowed to start, so that an undo removes the start inhibitor
+ * @param startOnUndo whether an undo starts etcd, because etcd was running before the join
+ * @param unblockOnUndo whether an undo removes the start inhibitor, because etcd had data and was allowed to start
+ *     before the join
  */
 @Json
 public record JoinPlan(

@@ -71,7 +71,7 @@ public final class LocalEtcd {
         return diagnosis.apply(observation);
     }
 
-    /** Returns the member as described by etcd's configuration, or empty if that is unavailable. */
+    /** Returns the member as described by etcd's configuration, or empty if the configuration is unavailable. */
     public Optional<ConfiguredMember> configuredMember() {
         return configuredMember.get();
     }

@@ -137,7 +137,8 @@ public final class MemberLifecycle {
         if (start.unsafeStart().isPresent()) {
             return run.holdDown(start.unsafeStart().get(), priorFailures);
         }
-        // A stop operation has not armed the timer yet. From this point on, etcd must start even if the agent crashes.
+        // A stop operation has not armed the timer yet. From this point on, etcd must be started even if the agent
+        // crashes.
         run.timerRenewal().ensureStarted();
         run.advance(Phase.START, "starting etcd");
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");

@@ -23,7 +23,7 @@ import java.util.Optional;
  */
 public final class MemberRemoval {
 
-    /** Part of the result of every operation that adds or removes a client URL. */
+    /** A reminder that is included in the result of every operation that adds or removes a client URL. */
     public static final String CLIENT_ENDPOINTS_REMINDER =
             "Clients with static endpoints, such as kube-apiserver and Patroni, must be updated.";
 
@@ -123,7 +123,7 @@ public final class MemberRemoval {
                 () -> etcd.commit(deletion, CALL_TIMEOUT));
     }
 
-    /** Returns the consequences of a removal as sentences. The view may be from before or after the removal. */
+    /** Describes the consequences of a removal. The view may be from before or after the removal. */
     public static List<String> describeImpact(ClusterView cluster, MemberId member) {
         String tolerance = cluster.failureToleranceWithout(member).describe();
         return List.of(

@@ -231,7 +231,8 @@ public final class MemberStart {
             Duration backoff = Duration.ofNanos((time.nanos() - startNanos) / 10);
             Duration interval =
                     Collections.min(List.of(MAX_POLL_INTERVAL, Collections.max(List.of(MIN_POLL_INTERVAL, backoff))));
-            // The observation counts toward the interval. It blocks while etcd starts, so its result is already stale.
+            // The observation counts toward the interval. An observation that blocked while etcd was starting is
+            // already stale.
             sleeper.await(Collections.max(List.of(Duration.ZERO, interval.minusNanos(time.nanos() - attemptNanos))));
         }
     }

@@ -27,7 +27,7 @@ public abstract class Operation {
     }
 
     /**
-     * Acknowledges the problem that the operation is waiting on. May be called from any thread.
+     * Acknowledges the problem that has paused the operation. May be called from any thread.
      *
      * @return false if the operation is not waiting for an acknowledgment
      */

@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
  *     start while another operation is unfinished
  * @param baseline the state before the stop, once it is recorded
  * @param holdDownReason why etcd is being kept stopped until an operator starts it
- * @param mismatch whether crash recovery found different members or older data than in the baseline
+ * @param mismatch whether crash recovery found a different member list or older data compared with the baseline
  */
 @Json
 public record OperationCheckpoint(
@@ -187,7 +187,7 @@ public record OperationCheckpoint(
         return state == OperationState.RUNNING;
     }
 
-    /** Returns whether the unit still has the invocation ID that this operation was going to stop. */
+    /** Returns whether the unit still has the invocation ID that was recorded before the stop. */
     public boolean isPreviousInvocation(UnitState unit) {
         return Objects.equals(unit.invocationId().orElse(null), previousInvocationId);
     }
@@ -213,7 +213,7 @@ public record OperationCheckpoint(
 
     /**
      * Returns whether etcd must stay down, after an explicit stop or because starting it is unsafe. An uncommitted
-     * membership change inherits this from the previous operation.
+     * membership change inherits this state from the previous operation.
      */
     boolean keepsMemberDown() {
         if (isUncommittedMembershipChange()) {

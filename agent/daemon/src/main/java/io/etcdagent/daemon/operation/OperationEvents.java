@@ -142,7 +142,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         heartbeat.recordProgress();
     }
 
-    /** Sets the cluster that a join has found. It is published with the next event. */
+    /** Sets the target cluster of a join. The value is published with the next event. */
     public synchronized void setTargetCluster(ClusterId cluster) {
         targetCluster = cluster.hex();
     }
@@ -156,7 +156,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         updateProgress(view.phase(), message, List.of());
     }
 
-    /** Publishes a line of output. The view does not change, because observers and etcd's clients can read it. */
+    /** Publishes a line of output. The line is not added to the view, which observers and etcd's clients can read. */
     synchronized void reportOutput(String source, String line) {
         String output = source + ": " + line;
         log.info("{} {}, {}", view.kind().wireName(), view.id(), output);
@@ -244,7 +244,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         String message = failedGates.isEmpty()
                 ? view.message()
                 : view.message() + " [failed gates: " + Gate.summary(failedGates) + "]";
-        // Failures are warnings, so that journalctl -p warning finds every failed operation.
+        // Failures are logged as warnings, so that journalctl -p warning finds every failed operation.
         log.atLevel(view.state() == OperationState.FAILED ? Level.WARN : Level.INFO)
                 .log("{}, {}: {}", subject, view.state().wireName(), message);
         audit(

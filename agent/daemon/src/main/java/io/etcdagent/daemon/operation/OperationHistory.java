@@ -133,7 +133,7 @@ public final class OperationHistory implements AutoCloseable {
                 wakeUp.await(IDLE_TIMEOUT);
                 finalPass = closed;
                 for (String operationId : List.copyOf(pendingChanges.keySet())) {
-                    // Removed before it runs, so that a concurrent change is written in the next pass.
+                    // Remove the change before running it, so that a concurrent change is written in the next pass.
                     Runnable change = pendingChanges.remove(operationId);
                     if (change != null) {
                         change.run();

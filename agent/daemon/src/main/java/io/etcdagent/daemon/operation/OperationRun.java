@@ -298,8 +298,8 @@ public final class OperationRun {
     }
 
     /**
-     * Like {@link #advance}, but fails if the checkpoint cannot be written. Use it for phases that must be persisted
-     * for the operation to resume safely after an agent restart.
+     * Like {@link #advance}, but fails if the checkpoint cannot be written. Use this method for phases that must be
+     * persisted for the operation to resume safely after an agent restart.
      */
     public void advanceDurably(Phase phase, String message) throws OperationStoreException {
         store.write(checkpoint.withPhase(phase));
@@ -395,8 +395,8 @@ public final class OperationRun {
 
     /**
      * Loads the disruption record of the local member, or of the dead member that a join replaces. The record of
-     * another operation is left unchanged until {@link #takeOverRecord}, so that it survives if this operation is
-     * aborted first.
+     * another operation is left unchanged until {@link #takeOverRecord}, so that it is preserved if this operation is
+     * aborted before the takeover.
      */
     public Optional<Disruption> findRecord() throws CoordinationException {
         record = disruptionRecord
@@ -482,7 +482,7 @@ public final class OperationRun {
                 || (record != null && record.disruption().isKeepingMemberDown());
     }
 
-    /** Returns whether the unit was down when the latest phase before the stop began. */
+    /** Returns whether the unit was down at the start of the last phase before the stop. */
     public boolean wasUnitDown() {
         return checkpoint.baselineOrNone().unitDown();
     }

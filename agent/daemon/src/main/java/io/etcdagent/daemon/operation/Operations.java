@@ -41,8 +41,8 @@ import org.slf4j.LoggerFactory;
  * Runs the operations of this node one at a time on a worker thread. Between operations, that thread runs
  * {@link CrashRecovery}.
  *
- * <p>Invariant: while an operation is running, no other operation is accepted and nothing else changes the unit. An
- * operation that could interfere with pending work is not accepted either.
+ * <p>Invariant: while an operation is running, no other operation is accepted and no other part of the agent starts or
+ * stops the unit. An operation that could interfere with pending work is not accepted either.
  */
 public final class Operations implements AutoCloseable {
 
@@ -242,7 +242,7 @@ public final class Operations implements AutoCloseable {
         return tracked;
     }
 
-    /** Explains why the local node is not identified. */
+    /** Returns the pending work for a local node that has not been identified. */
     private PendingWork memberUnknown() {
         return localEtcd
                 .configuredMember()
@@ -341,7 +341,8 @@ public final class Operations implements AutoCloseable {
     }
 
     private synchronized boolean isDoneWaiting() {
-        // Maintenance is derived from the checkpoint, possibly before the first health check has identified the member.
+        // The maintenance state is derived from the checkpoint, possibly before the first health check has identified
+        // the member.
         boolean memberUnknown = pendingWork instanceof PendingWork.MemberUnknown
                 || (pendingWork instanceof PendingWork.Maintenance
                         && localEtcd.node().isEmpty());
@@ -427,7 +428,7 @@ public final class Operations implements AutoCloseable {
     }
 
     /**
-     * Acknowledges the problem that a running operation is waiting on.
+     * Acknowledges the problem that has paused a running operation.
      *
      * @return false if the operation is not waiting for an acknowledgment
      */
@@ -548,7 +549,8 @@ public final class Operations implements AutoCloseable {
             OperationResult result = runOperation(operation);
             nextResume = result.unfinished() && request.kind().changesMembership() ? time.after(RESUME_DELAY) : null;
             if (operation.run.checkpoint().holdDownReason() != null) {
-                // Update the pending work before publishing the result, so that the recommended start is accepted.
+                // Update the pending work before publishing the result, so that the start request that the result
+                // recommends is accepted.
                 processPendingWork();
             } else if (result.unfinished()) {
                 setPendingWork(new PendingWork.Cleanup(

@@ -23,7 +23,7 @@ public sealed interface PendingWork {
 
     /**
      * The local member has not responded since the agent started, or it was removed from the cluster. The first
-     * response usually arrives within a second. Only a change to its membership is accepted.
+     * response usually arrives within a second. Only membership changes for this member are accepted.
      */
     record MemberUnknown(Notice notice) implements PendingWork {
         MemberUnknown() {
@@ -50,7 +50,7 @@ public sealed interface PendingWork {
 
     /**
      * The member is unhealthy after an operation, or its recovery is waiting for a quorum. The agent keeps retrying.
-     * Only a change to its membership is accepted.
+     * Only membership changes for this member are accepted.
      */
     record MemberUnhealthy(Notice notice) implements PendingWork {
         public MemberUnhealthy(String summary) {
@@ -60,9 +60,9 @@ public sealed interface PendingWork {
 
     /**
      * The member is stopped for maintenance, holds the reboot lock, or is kept stopped because starting it is unsafe.
-     * Only a start, a guarded stop or a change to its membership is accepted.
+     * Only starts, guarded stops and membership changes for this member are accepted.
      *
-     * @param guarded whether systemd stops and starts etcd, so that the maintenance ends without a request
+     * @param guarded whether systemd stops and starts etcd, in which case the maintenance ends automatically
      */
     record Maintenance(Notice notice, boolean guarded) implements PendingWork {
 

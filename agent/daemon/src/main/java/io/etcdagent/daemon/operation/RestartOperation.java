@@ -66,7 +66,10 @@ final class RestartOperation extends Operation {
         return findEarlyResult().orElseGet(() -> dryRun(gates));
     }
 
-    /** Returns the final result if a conditional restart has nothing to do or cannot be checked, otherwise empty. */
+    /**
+     * Returns a result if a conditional restart is unnecessary or its condition cannot be checked, or empty if the
+     * restart should proceed.
+     */
     private Optional<OperationResult> findEarlyResult() {
         if (run.request().ifRequired()) {
             return skipUnlessPending();

@@ -43,10 +43,13 @@ public final class SafeStop {
     /** The maximum time between arming the rescue timer and stopping etcd in a restart. */
     public static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
 
-    /** How long the final gate check is valid. It can expire if the host is suspended. */
+    /** How long the final gate check is valid. The check can expire if the host is suspended. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
-    /** Short, because a gate may fail for a moment right after the previous member of a rollout has restarted. */
+    /**
+     * The initial interval is short, because a gate may fail briefly right after the previous member of a rollout has
+     * restarted.
+     */
     private static final Duration INITIAL_GATE_POLL_INTERVAL = Duration.ofMillis(30);
 
     private static final Duration GATE_POLL_INTERVAL = Duration.ofMillis(250);
@@ -64,7 +67,7 @@ public final class SafeStop {
 
     private RestartLock.@Nullable Claim claim;
 
-    /** The deadline for stopping etcd, or null unless the rescue timer was armed. */
+    /** The deadline for stopping etcd, or null if the rescue timer has not been armed. */
     private @Nullable Deadline stopDeadline;
 
     /** When the latest gate check expires. */
@@ -131,7 +134,7 @@ public final class SafeStop {
         return Objects.requireNonNull(claim, "The restart lock has not been acquired");
     }
 
-    /** Releases the lock or leaves its queue, if necessary. Call {@link OperationRun#undo} first. */
+    /** Releases the lock or leaves the lock queue, if necessary. Call {@link OperationRun#undo} first. */
     public void releaseLock() {
         if (claim != null) {
             claim.close();
@@ -242,7 +245,7 @@ public final class SafeStop {
 
     /**
      * Takes over the disruption record of a resumed operation that is past its point of no return. If the record was
-     * removed, waits for the restart lock like any other operation and recreates it.
+     * removed, waits for the restart lock like any other operation and recreates the record.
      */
     public void restoreRecord() throws OperationAbortedException, CoordinationException, InterruptedException {
         if (run.findRecord().isPresent()) {
@@ -335,7 +338,7 @@ public final class SafeStop {
      *
      * <p>A frozen agent cannot leave etcd down. The final gate check ends within a minute of arming the timer, which is
      * at least four minutes before the timer elapses. If the agent freezes after that check, systemd's watchdog kills
-     * it and its systemctl processes within those four minutes (WatchdogSec=, WatchdogSignal= and
+     * the agent and its systemctl processes within those four minutes (WatchdogSec=, WatchdogSignal= and
      * KillMode=control-group in etcd-agent.service). If the whole machine was paused, the timer and the watchdog are
      * due at the same time. If the agent still stops etcd in that case, this method detects the expired deadline and
      * immediately re-arms the timer.

@@ -44,7 +44,7 @@ final class StartOperation extends Operation {
         } catch (CoordinationException e) {
             log.warn("Starting etcd even though the disruption record is unreadable: {}", e.getMessage());
         }
-        // Checkpointed before the start, so that an agent that crashes here starts etcd instead of keeping it down.
+        // Write the checkpoint first, so that after a crash here the agent starts etcd instead of keeping it down.
         run.advance(Phase.START, "starting etcd");
         return lifecycle.startAndVerify(run, null);
     }

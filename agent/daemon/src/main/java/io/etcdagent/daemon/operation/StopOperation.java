@@ -7,9 +7,9 @@ import io.etcdagent.protocol.Phase;
 import java.util.Optional;
 
 /**
- * Stops etcd and keeps it down until a {@link StartOperation}. Neither the rescue timer nor a restarted agent starts it
- * in the meantime. The restart lock is released, so requests to stop other members are not queued. They are refused
- * because of the disruption record.
+ * Stops etcd and keeps it down until a {@link StartOperation}. Neither the rescue timer nor a restarted agent starts
+ * etcd in the meantime. The restart lock is released, so requests to stop other members are refused because of the
+ * disruption record instead of being queued.
  */
 final class StopOperation extends Operation {
 

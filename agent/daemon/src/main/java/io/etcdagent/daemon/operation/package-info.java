@@ -17,7 +17,7 @@
  * holds what a restarted agent needs to complete it. {@link OperationEvents} publishes the progress, and
  * {@link OperationHistory} persists it.
  *
- * <p>The subpackages {@code replace} (recover, rebuild), {@code membership} (leave, remove, update-peer-url) and
+ * <p>The subpackages {@code replace} (recover, join, rebuild), {@code membership} (leave, remove, update-peer-url) and
  * {@code maintenance} (defragment, NOSPACE) plug in through {@link Procedure}. The engine does not depend on them.
  */
 @NullMarked

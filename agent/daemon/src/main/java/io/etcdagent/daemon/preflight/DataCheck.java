@@ -121,7 +121,7 @@ final class DataCheck {
 
     private static List<NextStep> startBlockedRemedy(DataDirectory data, NextStart nextStart, ClusterView cluster) {
         NextStep join = MemberAdvice.joinStep(cluster.servingVoters());
-        // A cluster that was restored to an earlier state lists the member again, and waits for it.
+        // A cluster that was restored to an earlier state lists the member again and expects it to rejoin.
         boolean listed = !cluster.isListStale() && isListed(nextStart, cluster);
         if (data.isStartBlockedBy(DataDirectory.LEAVE_OWNER) && !listed) {
             return List.of(

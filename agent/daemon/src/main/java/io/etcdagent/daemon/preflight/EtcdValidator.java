@@ -247,8 +247,8 @@ final class EtcdValidator {
     }
 
     /**
-     * Runs etcd with the overrides. Each override is passed as a flag or a variable to match the unit, so that etcd
-     * still rejects a flag that conflicts with its variable.
+     * Runs etcd with the overrides. Each override is passed in the form that the unit uses (flag or variable), so that
+     * etcd still rejects a flag that conflicts with its variable.
      */
     private Command.Result runWithOverrides(
             NextStart nextStart, Path program, Map<String, String> overrides, Map<String, String> unitVariables)

@@ -233,7 +233,7 @@ public final class HostPreflight implements Preflight {
             return List.of(new PreflightFinding(Kind.PEER_URL_MISMATCH, change.describe(), PeerUrlChange.NEXT_STEPS));
         }
         List<URI> listedUrls = member.get().peerUrls();
-        // Only a change is reported, because NAT or a proxy may explain a constant difference.
+        // Only a change is reported, because NAT or a proxy may explain an existing mismatch.
         if (nextStart.runningSettings().isPresent()
                 && listensOn(nextStart.runningSettings().get(), listedUrls)
                 && !listensOn(nextStart.settings(), listedUrls)) {
@@ -373,7 +373,10 @@ public final class HostPreflight implements Preflight {
                         .min(Comparator.naturalOrder()));
     }
 
-    /** etcd does not refuse to skip a minor version, and the older members then panic on messages from the new one. */
+    /**
+     * Checks for version skew. etcd does not prevent skipping a minor version, and the older members then panic on
+     * messages from the upgraded member.
+     */
     static Optional<PreflightFinding> checkVersion(Path program, EtcdVersion version, EtcdVersion clusterVersion) {
         int minorsAhead = version.minor() - clusterVersion.minor();
         if (version.major() == clusterVersion.major() && (minorsAhead == 0 || minorsAhead == 1)) {

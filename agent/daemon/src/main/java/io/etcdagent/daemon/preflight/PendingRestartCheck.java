@@ -39,8 +39,8 @@ public final class PendingRestartCheck {
     private static final String UNKNOWN_DIGEST = "";
 
     /**
-     * A timestamp further in the future than this was written before the clock was set back, so it cannot be compared
-     * with the start time.
+     * How far a file timestamp may be ahead of the clock. A later timestamp was written before the clock was set back,
+     * so it cannot be compared with the start time.
      */
     private static final Duration MAX_TIMESTAMP_LEAD = Duration.ofSeconds(10);
 
@@ -138,7 +138,7 @@ public final class PendingRestartCheck {
     /** Returns the reason if the input has changed. Adds the input to the digests if it is new. */
     private Optional<String> compareWithBaseline(StartupInput input, Instant startedAt, Map<String, String> digests)
             throws IOException {
-        // The content is read before the timestamps, so that a concurrent change cannot enter the baseline.
+        // The content is read before the timestamps, so that a concurrent change is never saved as the baseline.
         String current = input.digest();
         String original = digests.get(input.name());
         if (original == null) {

@@ -33,7 +33,7 @@ public final class PreflightMonitor implements AutoCloseable {
     /** A critical finding marks the node as degraded, so it must clear promptly once its cause is fixed. */
     private static final Duration CRITICAL_CHECK_INTERVAL = Duration.ofSeconds(2);
 
-    /** Bounds the memory that requests use while a check hangs. */
+    /** Bounds the memory used by pending requests while a check hangs. */
     private static final int MAX_PENDING_REFRESHES = 100;
 
     private final Supplier<PreflightReport> preflight;

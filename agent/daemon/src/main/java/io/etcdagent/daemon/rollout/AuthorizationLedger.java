@@ -61,7 +61,7 @@ public final class AuthorizationLedger {
     /**
      * An attempt to run a hook.
      *
-     * @param serial the authorization that it used
+     * @param serial the serial number of the authorization that the attempt used
      * @param invocationId the invocation of etcd that was to be stopped. If that invocation is still running, the hook
      *     has not run
      */
@@ -164,7 +164,7 @@ public final class AuthorizationLedger {
         }
     }
 
-    /** Returns whether a claimed hook is not yet known to have succeeded. */
+    /** Returns whether a hook was claimed but its success has not been recorded yet. */
     synchronized boolean isAwaitingResult() {
         HookRun run = entry.hookRun();
         return run != null && !run.succeeded() && !entry.ended();

@@ -45,8 +45,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has every agent check its own host before an upgrade. The planning agent writes a request to etcd, and each other
- * agent writes its result.
+ * Coordinates the checks that each agent runs on its own host before an upgrade. The planning agent writes a request to
+ * etcd, and each other agent writes its result.
  *
  * <p>Requests and results are authenticated with the cluster key, because a result contains advice that operators
  * follow. A result names its member and the random ID of its request, so it cannot be replayed.
@@ -154,7 +154,7 @@ public final class HostChecks {
         return merge(members, results);
     }
 
-    /** Adds the new results, and returns whether all members have one. */
+    /** Adds the new results, and returns whether all members have responded. */
     private boolean collectResults(
             CheckRequest request, List<RolloutMemberView> members, ClusterKey key, Map<String, List<GateView>> results)
             throws EtcdException {

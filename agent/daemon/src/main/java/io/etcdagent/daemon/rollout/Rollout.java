@@ -122,7 +122,7 @@ public record Rollout(
         return view.kind().displayName() + " " + id();
     }
 
-    /** Returns the requester for the audit log. The name is labeled "claimed" because it was read from etcd. */
+    /** Returns the requester for the audit log. The name is labeled "unverified" because it was read from etcd. */
     String claimedRequester() {
         return "rollout " + id() + " (unverified requester: " + view.requestedBy() + ")";
     }
@@ -184,7 +184,9 @@ public record Rollout(
                         .findFirst();
     }
 
-    /** Sorts the members: started ones by start time, then followers by ID, then the current leader. */
+    /**
+     * Sorts the members in this order: started members by start time, then followers by ID, then the current leader.
+     */
     static List<RolloutMemberView> sortMembers(List<RolloutMemberView> members, Optional<MemberId> leader) {
         String leaderId = leader.map(MemberId::hex).orElse(null);
         return members.stream()
@@ -409,7 +411,7 @@ public record Rollout(
                 member, state, new Progress(operation.phase(), notice, operation.gates(), operation.dbSize()), now);
     }
 
-    /** Invariant: a pending or skipped member keeps nothing from a previous step. */
+    /** Invariant: a pending or skipped member retains no state from a previous step. */
     private static RolloutMemberView withState(
             RolloutMemberView member, RolloutMemberState state, Progress progress, String now) {
         boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;

@@ -21,7 +21,7 @@ import java.util.stream.Stream;
  * rollout.
  *
  * <p>The agent that receives the request to start or resume a rollout adds a serial number and a MAC over all of the
- * rollout's parameters. Progress is not authenticated. Instead, each host checks it against its own
+ * rollout's parameters. Progress is not authenticated. Instead, each host checks the progress against its own
  * {@link AuthorizationLedger}, so forged progress can prevent a hook from running but cannot make it run twice.
  */
 public final class RolloutAuthorizer {
@@ -50,8 +50,8 @@ public final class RolloutAuthorizer {
     }
 
     /**
-     * Authorizes a rollout that was read from etcd and that an operator has resumed. It is verified first, because the
-     * new MAC would otherwise authenticate forged parameters.
+     * Authorizes a rollout that was read from etcd and that an operator has resumed. The existing MAC is verified
+     * first, because the new MAC would otherwise authenticate forged parameters.
      */
     Rollout authorizeResume(Rollout rollout) throws RequestRefusedException {
         if (!rollout.hasHook()) {

@@ -393,7 +393,7 @@ public final class RolloutPlanner {
 
     /**
      * Compares the local cluster key with those that the agents have registered. The registry is not authenticated, so
-     * this only detects mistakes early. Each agent verifies the rollout itself.
+     * this check serves only to detect misconfiguration early. Each agent verifies the rollout itself.
      */
     private GateView checkClusterKey(List<RolloutMemberView> members, GateView agentsPresent, Deadline deadline) {
         try {
@@ -443,7 +443,7 @@ public final class RolloutPlanner {
     }
 
     /**
-     * Checks the hook on this node only. If it is missing on another node, the rollout pauses before anything is
+     * Checks the hook on this node only. If the hook is missing on another node, the rollout pauses before anything is
      * stopped there.
      */
     static GateView checkHookRunnable(Hooks hooks, String hook) {

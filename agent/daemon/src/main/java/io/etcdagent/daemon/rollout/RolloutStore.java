@@ -51,7 +51,7 @@ public final class RolloutStore {
     private final Keys keys;
     private final Duration callTimeout;
 
-    /** An idle agent polls the same finished rollout every few seconds, and need not parse it each time. */
+    /** Cached because an idle agent polls the same finished rollout every few seconds. */
     private volatile @Nullable ParsedRollout lastParsed;
 
     public RolloutStore(EtcdFailover etcd, SharedState cache, Keys keys, Duration callTimeout) {

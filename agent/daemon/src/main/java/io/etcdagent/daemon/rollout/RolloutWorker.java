@@ -117,8 +117,8 @@ final class RolloutWorker {
     }
 
     /**
-     * Updates the ledger, and cancels a hook operation that is no longer authorized. Does not rely on the local
-     * member's entry in the rollout, which an etcd client could change to prevent the cancellation.
+     * Updates the ledger and cancels a hook operation that is no longer authorized. Does not rely on the local member's
+     * entry in the rollout, which an etcd client could change to prevent the cancellation.
      *
      * @param current the current rollout of this cluster
      */
@@ -153,7 +153,7 @@ final class RolloutWorker {
         }
     }
 
-    /** Performs the next action that is due for a freshly read and {@linkplain #observe observed} rollout, if any. */
+    /** Performs the next action, if one is due. The rollout must have just been read and passed to {@link #observe}. */
     void advance(Rollout rollout, MemberId member, Optional<MemberId> leader) throws CoordinationException {
         if (!rollout.isRunning()) {
             stallDetector.reset();
@@ -202,7 +202,7 @@ final class RolloutWorker {
 
     private Rollout performHousekeeping(Rollout rollout, Optional<RolloutMemberView> nextMember)
             throws CoordinationException {
-        // Also done while paused, because the member that caused the pause may be replaced.
+        // Reconcile even while the rollout is paused, because the member that caused the pause may be replaced.
         if (rollout.isActive() && nextReconcile.isExpired()) {
             nextReconcile = time.after(RECONCILE_INTERVAL);
             Rollout reconciled = rollout.reconcile(store.members(), time.timestamp());
@@ -237,7 +237,7 @@ final class RolloutWorker {
         Optional<String> invocationId = invocationId();
         Optional<Notice> blocker = blocker();
         if (blocker.isEmpty()) {
-            // Another disruption, such as a reboot of another host, would fail a gate and thereby this step.
+            // Another disruption, such as a reboot of another host, would fail a gate, which would fail this step.
             blocker = coordination
                     .record()
                     .read()
@@ -361,8 +361,8 @@ final class RolloutWorker {
     }
 
     /**
-     * Cancels the operation if the rollout is no longer running or its window has closed, unless it is past its point
-     * of no return.
+     * Cancels the operation if the rollout is no longer running or its window has closed, unless the operation is past
+     * its point of no return.
      */
     private void cancelIfSuspended(Rollout rollout, OperationView operation) {
         if (!rollout.isRunning()) {
@@ -434,7 +434,8 @@ final class RolloutWorker {
 
     /**
      * Determines the result of a step that was interrupted by an agent restart. Only the checkpoint shows whether the
-     * operation restarted the member: a new invocation may also come from an external restart that bypassed the gates.
+     * operation restarted the member, because a new invocation may also come from an external restart that bypassed the
+     * gates.
      */
     private void resolveInterruptedStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         Optional<String> previousInvocationId = Optional.ofNullable(rollout.invocationId());

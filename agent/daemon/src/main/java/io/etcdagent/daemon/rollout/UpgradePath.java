@@ -27,8 +27,8 @@ final class UpgradePath {
 
     /** Based on etcd's upgrade guides (https://etcd.io/docs/latest/upgrades/) and the issues cited below. */
     private static final List<Step> STEPS = List.of(
-            // 3.5.0 to 3.5.2 can lose writes in a crash (etcd-io/etcd#13766). 3.5 logs only the hash of a new password,
-            // which 3.4 ignores (etcd-io/etcd#11943).
+            // 3.5.0 to 3.5.2 can lose writes in a crash (etcd-io/etcd#13766). etcd 3.5 writes only the hash of a new
+            // password to the Raft log, which 3.4 ignores (etcd-io/etcd#11943).
             new Step(
                     new EtcdVersion(3, 4, 0),
                     new EtcdVersion(3, 5, 3),
@@ -79,8 +79,8 @@ final class UpgradePath {
     }
 
     /**
-     * Checks that the responding members can move to the target version. Members may return to the cluster version,
-     * which is how an unfinished upgrade is rolled back.
+     * Checks that the responding members can move to the target version. Members may be reverted to the cluster
+     * version, which is how an unfinished upgrade is rolled back.
      */
     static GateView check(EtcdVersion target, ClusterView cluster) {
         EtcdVersion oldest = oldestVersion(cluster, target);

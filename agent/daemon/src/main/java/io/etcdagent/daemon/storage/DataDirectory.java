@@ -29,8 +29,8 @@ import org.slf4j.LoggerFactory;
  * The local member's data: {@code DIR/member}, and the files in the WAL directory if that is separate.
  *
  * <p>Data is replaced in three steps: new data is written to a staging directory, the old data is moved aside, and the
- * new data is moved into place. Only renames are used, and only within the data directory and the WAL directory, so
- * either may be a mount point. Old data is never deleted.
+ * new data is moved into place. All moves are renames within the data directory or within the WAL directory, so either
+ * may be a mount point. Old data is never deleted.
  *
  * <p>Invariant: whenever the data is missing or incomplete because of this class, a <em>start inhibitor</em> makes etcd
  * exit instead of bootstrapping a new cluster. The inhibitor is a directory named {@code .touch}. Before etcd reads or
@@ -60,7 +60,7 @@ public final class DataDirectory {
     private static final Pattern ANY_NAME = Pattern.compile(".*");
     private static final int MAX_REASON_BYTES = 1024;
 
-    /** The WAL header never changes, so it can be read while etcd runs. Reading /proc/locks would take 10 ms. */
+    /** Skips the lock check, which takes 10 ms. The WAL header never changes, so it is safe to read while etcd runs. */
     private static final LockTable NO_LOCKS = new LockTable(Path.of("/dev/null"));
 
     /** The metadata record follows the checksum record at the start of each segment. */
@@ -360,7 +360,8 @@ public final class DataDirectory {
             throw new IOException("there is no staged data in " + staging().directory);
         }
         DataDirectory staging = staging();
-        // The database is installed before a separate WAL. While it is still staged, all existing data is old.
+        // The database is installed before a separate WAL. If the database is still staged, nothing has been installed
+        // yet.
         if (exists(staging.member())) {
             moveAside(suffix);
             new AtomicFile(staging.directory.resolve(OLD_DATA_MOVED)).write("");

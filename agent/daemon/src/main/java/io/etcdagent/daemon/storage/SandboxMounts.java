@@ -20,7 +20,7 @@ public final class SandboxMounts {
     }
 
     /**
-     * Records which of the data directory and its parent are mounted writable in the sandbox or do not exist yet.
+     * Records the data directory and its parent, if they are mounted writable in the sandbox or do not exist yet.
      * Directories that are already read-only are ignored.
      */
     public static SandboxMounts capture(Path dataDirectory) {

@@ -34,7 +34,8 @@ public final class WriteBehind {
     private Time.@Nullable Worker worker;
 
     /**
-     * Retained because Linux reports a write error only once, so a later sync may succeed even though data was lost.
+     * The error from a background sync. Linux reports a write error only once, so a later sync may succeed even though
+     * data was lost.
      */
     private volatile @Nullable IOException syncError;
 

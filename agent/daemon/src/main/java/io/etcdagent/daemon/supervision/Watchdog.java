@@ -21,7 +21,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Reports readiness and status to systemd from a dedicated thread, and sends watchdog keep-alives as long as no thread
  * is stuck. When the keep-alives stop, systemd restarts the agent, which then resumes its work. A stuck agent must be
- * restarted because it holds its socket and state directory, and cannot start an etcd that it has stopped.
+ * restarted because it holds its socket and the lock on its state directory, and cannot start etcd again after stopping
+ * it.
  */
 public final class Watchdog implements AutoCloseable {
 
@@ -30,7 +31,9 @@ public final class Watchdog implements AutoCloseable {
     /** Matches the default health check interval, since the status line rarely changes between checks. */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
 
-    /** Short, because {@code systemctl start} blocks until the agent is ready. */
+    /**
+     * The poll interval during startup. It is short because {@code systemctl start} blocks until the agent is ready.
+     */
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(1);
 
     private static final int MAX_STACK_FRAMES = 12;

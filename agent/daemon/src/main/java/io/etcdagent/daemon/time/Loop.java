@@ -8,7 +8,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Runs a task repeatedly on a dedicated thread.
  *
- * <p>A runtime exception is logged and does not stop the loop, because other components depend on the loop.
+ * <p>A runtime exception is logged and does not stop the loop, because other components rely on the task running.
  */
 public final class Loop implements AutoCloseable {
 

@@ -19,8 +19,8 @@ import java.util.regex.Pattern;
  * the start of a value, variables are not expanded, the last assignment wins, and invalid lines are ignored. Unlike in
  * systemd, an unterminated quote is an error.
  *
- * <p>Before version 254, systemd also continues a comment that ends in a backslash. A file whose variables depend on
- * this difference is rejected.
+ * <p>Before version 254, systemd also continues a comment that ends in a backslash. A file is rejected if this
+ * difference affects any of its variables.
  */
 public final class EnvironmentFile {
 

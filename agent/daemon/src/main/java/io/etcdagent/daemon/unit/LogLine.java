@@ -17,7 +17,7 @@ import java.util.regex.Pattern;
  *
  * @param text the whole line
  * @param message the message and the error, without the header or the contents of quoted strings
- * @param fatal whether the log level is one at which etcd exits
+ * @param fatal whether etcd exits after logging at this level
  */
 public record LogLine(String text, String message, boolean fatal) {
 

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.unit;
 import io.etcdagent.protocol.ShellWords;
 
 /**
- * The commands that messages suggest for managing etcd without the agent.
+ * The commands for managing etcd without the agent, as suggested to operators in messages.
  *
  * @param unit the unit name, which is not shell-quoted
  * @param status shows the state of the unit

@@ -48,7 +48,7 @@ import java.util.stream.Collectors;
 /**
  * Clears a NOSPACE alarm: compacts the history, defragments the members one at a time with the leader last, and disarms
  * the alarms. etcd grants no leases during the alarm, so the restart lock is unavailable. Instead, the operation checks
- * before each member that all members are healthy and that no other disruption is in progress.
+ * before each defragmentation that all members are healthy and that no other disruption is in progress.
  *
  * <p>If the agent crashes, the operation is not resumed, but it can be repeated on any node.
  */

@@ -164,7 +164,7 @@ final class LeaveOperation extends MembershipOperation {
                 OperationResult.of(OperationState.SUCCEEDED, notice));
     }
 
-    /** Deletes the disruption record early, so that a problem on the removed member cannot block restarts. */
+    /** Deletes the disruption record early, so that a problem on the removed member's host cannot block restarts. */
     private void tryDeleteRecord() {
         try {
             services.removal().cleanUp(member);

@@ -19,7 +19,10 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
 
-/** Collects the inputs that all membership gates share. The record of the affected member does not block a change. */
+/**
+ * Collects the inputs that all membership gates share. A disruption record of the affected member does not block the
+ * operation.
+ */
 abstract class MembershipGateCheck implements OperationGates {
 
     private final ClusterObserver observer;

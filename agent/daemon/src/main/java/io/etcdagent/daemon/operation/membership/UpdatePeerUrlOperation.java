@@ -120,7 +120,7 @@ final class UpdatePeerUrlOperation extends MembershipOperation {
 
     private OperationResult updateAndRestart() throws OperationAbortedException, InterruptedException {
         stop.acquireLock();
-        // The settings may have changed during the wait.
+        // The settings may have changed during the wait for the lock.
         gates.runPreflight();
         stop.awaitGates();
         stop.transferLeadership();

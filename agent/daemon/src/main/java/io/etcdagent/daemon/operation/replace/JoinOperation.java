@@ -51,7 +51,7 @@ import java.util.stream.Stream;
  * Adds this host to a cluster, using the same {@link MemberReplacement} as a recovery.
  *
  * <ul>
- *   <li>The gates are checked before the agent switches to that cluster, and again while holding its restart lock.
+ *   <li>The gates are checked before the agent switches to that cluster, and again under that cluster's restart lock.
  *   <li>A failure is undone as long as the new member is not a voter. After that, the join is retried until it
  *       succeeds.
  *   <li>An undo is not checkpointed. If it is interrupted, the join is attempted again.
@@ -323,7 +323,8 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
             throws InterruptedException {
         String error = "the new member's data has not been verified";
         if (dataMatches) {
-            // Do not checkpoint this phase, because in a checkpoint REMOVE denotes the step before the member is added.
+            // Do not checkpoint this phase, because a checkpointed REMOVE phase means that the new member has not been
+            // added yet.
             run.events().enterPhase(Phase.REMOVE, "removing " + member.label());
             try {
                 services.removal().remove(run, member.memberId());
@@ -417,7 +418,10 @@ final class JoinOperation extends Operation implements MemberReplacement.Extensi
         }
     }
 
-    /** Returns the endpoint to suggest for a retry. A resumed join has no requested endpoint, so a voter's is used. */
+    /**
+     * Returns the endpoint to suggest for a retry. A resumed join has no requested endpoint, so a voter's endpoint is
+     * used instead.
+     */
     private String retryEndpoint(ClusterView cluster) {
         return Optional.ofNullable(run.request().endpoint())
                 .or(() -> cluster.servingVoters().stream()

@@ -49,7 +49,7 @@ public final class JoinProcedure implements ResumableProcedure {
     /**
      * The services that a join needs in addition to those of every operation.
      *
-     * @param etcd the agent's current cluster, reached through the other members first
+     * @param etcd the client for the agent's current cluster, which tries the other members first
      * @param switchCluster switches the agent to a cluster, or to none, and blocks until that is complete
      * @param recordOf returns the disruption record of a cluster that the agent may not have switched to
      * @param host the name of this host
@@ -180,7 +180,7 @@ public final class JoinProcedure implements ResumableProcedure {
         complete(checkpoint, OperationState.FAILED);
     }
 
-    /** Removes the disruption record if it belongs to the join. The agent must have switched to the target. */
+    /** Removes the disruption record if it belongs to the join. The agent must have switched to the target cluster. */
     void removeRecord(OperationCheckpoint checkpoint) throws CoordinationException {
         coordination.record().clearIfOwnedBy(checkpoint.operationId());
     }

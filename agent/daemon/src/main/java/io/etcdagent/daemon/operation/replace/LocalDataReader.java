@@ -25,7 +25,8 @@ import java.util.OptionalLong;
 final class LocalDataReader {
 
     /**
-     * The agent's own keys never use this much space, and listing the keys of a larger file would use too much memory.
+     * The maximum size of a database whose keys are listed, which limits memory usage. The agent's own keys never reach
+     * this size.
      */
     private static final long MAX_LISTED_BYTES = 64L << 20;
 
@@ -67,8 +68,8 @@ final class LocalDataReader {
         if (peers.stream().anyMatch(peer -> !peer.clientUrls().isEmpty())) {
             return true;
         }
-        // etcd 3.5.16 stores neither client URLs nor the name of a member that was added later. A bootstrap commits one
-        // entry per member, and any later entry needs a quorum.
+        // etcd 3.5.16 stores no client URLs, and no name for a member that was added after the bootstrap. A bootstrap
+        // commits one entry per member, and any later entry needs a quorum.
         boolean storesAttributes =
                 members.stream().anyMatch(member -> !member.clientUrls().isEmpty());
         boolean hadQuorum = store.consistentIndex().orElse(0) > members.size();

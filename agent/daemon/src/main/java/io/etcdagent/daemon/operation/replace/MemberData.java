@@ -25,8 +25,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Manages the files of a membership change: the data directory of the local member, and the snapshot that is taken
- * beforehand.
+ * Manages the files involved in a membership change: the data directory of the local member, and the snapshot that is
+ * taken beforehand.
  */
 public class MemberData {
 

@@ -60,7 +60,7 @@ import org.slf4j.LoggerFactory;
  *   <li>The log of a listed member is never deleted. The leader assumes that a member keeps the entries it has
  *       acknowledged, and a member that has lost them panics. After an interrupted bootstrap, the learner is removed
  *       before its data is deleted.
- *   <li>Once the local WAL belongs to the new member, it is never moved, even if that member was added manually.
+ *   <li>Once the local WAL belongs to the new member, the WAL is never moved, even if that member was added manually.
  *   <li>A failed attempt ends the operation unless the new member may be a voter. The learner and the disruption
  *       record are then removed, so that this host does not block the rest of the cluster.
  *   <li>If the new member loses its data, the operation ends even if that member is a voter. Otherwise the operation
@@ -121,7 +121,7 @@ final class MemberReplacement {
     /** The steps that differ between a recovery and a join. */
     interface Extension {
 
-        /** Called before each attempt to add the member. Throws to prevent the addition. */
+        /** Called before each attempt to add the member. Throws if the member must not be added. */
         default void beforeAdd(ReplacementContext context) throws RetryLaterException {}
 
         /** Returns whether the new member is added as a learner rather than as a voter. */
@@ -249,7 +249,7 @@ final class MemberReplacement {
         }
     }
 
-    /** Ends a failed attempt. It is undone if that is safe, and otherwise left for the engine to resume. */
+    /** Undoes a failed attempt if that is safe. Otherwise, the engine resumes the operation later. */
     OperationResult handleFailure(String cause) throws InterruptedException {
         ClusterView cluster = observer.observeCluster();
         if (cluster.members().isEmpty() || cluster.isListStale()) {
@@ -270,8 +270,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Returns the member that was added for this node. It is also looked up by peer URL, because the response to the
-     * addition may have been lost.
+     * Returns the member that was added for this node. It is also looked up by peer URL, because the MemberAdd response
+     * may have been lost.
      */
     private Optional<Member> findNewMember(ClusterView cluster) {
         return plan().added()
@@ -479,8 +479,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Removes a learner that has already run. etcd cannot reliably resume on a WAL that does not contain the member
-     * list yet, so the bootstrap starts over with a new learner.
+     * Removes a learner that was started by an interrupted attempt. etcd cannot reliably resume on a WAL that does not
+     * contain the member list yet, so the bootstrap starts over with a new learner.
      */
     private void removeInterruptedLearner(DataDirectory data)
             throws RetryLaterException, IOException, InterruptedException {
@@ -492,7 +492,7 @@ final class MemberReplacement {
             return;
         }
         if (!member.learner()) {
-            // Before etcd 3.4 the new member is a voter. The quorum may depend on it, so it continues with its data.
+            // Before etcd 3.4 the new member is a voter. The quorum may depend on it, so keep the member and its data.
             if (belongsTo(data.staging(), member.id())) {
                 return;
             }
@@ -782,8 +782,8 @@ final class MemberReplacement {
     }
 
     /**
-     * Compares the data, retrying inconclusive results until the deadline. Hashing blocks writes, so the delay between
-     * attempts is as long as the previous attempt.
+     * Compares the data, retrying inconclusive results until the deadline. Hashing blocks writes, so the delay before
+     * each retry equals the duration of the previous attempt.
      */
     private ComparisonResult compare() throws RetryLaterException, InterruptedException {
         MemberId memberId = run.node().member();

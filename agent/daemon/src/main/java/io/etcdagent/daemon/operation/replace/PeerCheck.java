@@ -45,9 +45,9 @@ public final class PeerCheck {
     }
 
     /**
-     * Checks everything that can be checked before this host is a member: etcd can bind its peer address, and each peer
-     * accepts a request that presents etcd's peer certificate. A peer also verifies that the certificate includes the
-     * source address (client/pkg/transport/listener_tls.go).
+     * Runs the checks that are possible before this host becomes a member: etcd can bind its peer address, and each
+     * peer accepts a request that presents etcd's peer certificate. A peer also verifies that the certificate includes
+     * the source address (client/pkg/transport/listener_tls.go).
      *
      * @param etcdDown whether the peer port must be free
      * @return a sentence for each problem

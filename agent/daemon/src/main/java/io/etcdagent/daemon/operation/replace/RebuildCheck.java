@@ -184,7 +184,10 @@ public final class RebuildCheck {
         return memberIds.isEmpty() || !Collections.disjoint(data.memberIds(), memberIds);
     }
 
-    /** Returns the name that the operator must confirm. etcd's default token is not used, because it is not unique. */
+    /**
+     * Returns the cluster name that the operator must confirm. etcd's default token is not used, because it is not
+     * unique.
+     */
     private String clusterName(ClusterView cluster) {
         return restoredData
                 .clusterToken()

@@ -24,8 +24,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects whether a recovery is joining a cluster that was rebuilt on another node, and whether the local data is
- * newer.
+ * Detects whether a recovery is joining a cluster that was rebuilt on another node, and whether the local data is newer
+ * than the source of the rebuild.
  */
 final class RebuildDetector {
 

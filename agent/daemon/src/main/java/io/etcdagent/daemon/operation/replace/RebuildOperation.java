@@ -54,9 +54,9 @@ import org.slf4j.LoggerFactory;
  * nodes then join it with a {@link RecoverOperation}.
  *
  * <p>The restart lock and the disruption record need a quorum, so this operation uses neither. Nothing prevents a
- * second rebuild on an unreachable node, or the return of the old quorum. The new cluster therefore gets a new ID, so
- * that members of different clusters never accept each other's data, and {@link OtherClusterDetector} reports such a split on
- * every node.
+ * second rebuild on an unreachable node, or the old cluster from regaining its quorum. The new cluster therefore gets a
+ * new ID, so that members of different clusters never accept each other's data, and {@link OtherClusterDetector}
+ * reports such a split on every node.
  *
  * <p>The point of no return is the creation of the start inhibitor in {@link Phase#MOVE_ASIDE}. The gates are checked
  * again immediately before that point, including after an agent restart. Until then, a failure leaves the unit and the
@@ -89,7 +89,7 @@ final class RebuildOperation extends Operation {
     /** The backup to restore, or empty to use the local member's data. */
     private final Optional<String> backup = Optional.ofNullable(parameters.backup());
 
-    /** The first corruption in the source data, or null if there is none or the data has not been checked yet. */
+    /** The first corruption found in the source data, or null if there is none or the data has not been checked yet. */
     private @Nullable String corruption;
 
     RebuildOperation(

@@ -43,7 +43,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
     /**
      * Creates the procedure.
      *
-     * @param configuredNode supplies this node according to etcd's settings
+     * @param configuredNode supplies the local node's identity from etcd's settings
      * @param highWaterMark returns the highest log position that this agent has recorded for a cluster
      */
     public RebuildProcedure(

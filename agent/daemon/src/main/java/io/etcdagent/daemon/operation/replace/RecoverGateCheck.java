@@ -164,8 +164,8 @@ final class RecoverGateCheck implements OperationGates {
         HealthObservation observation = new HealthObservation(
                 rebuiltView, localObservation.unit(), localObservation.unitFailure(), localObservation.observedAt());
         List<GateView> gates = evaluate(request, observation, new LockState.Free(), new RecordState.None(), cause);
-        // This does not apply to a fork, which keeps the cluster ID. In that case the local member may belong to the
-        // cluster that should be kept.
+        // The member-dead gate is not waived for a fork, which keeps the cluster ID. In that case the local member may
+        // belong to the cluster that should be kept.
         if (rebuildDetector.hasDataOfOtherCluster(rebuiltView)) {
             gates.replaceAll(gate -> gate.is(GateId.MEMBER_DEAD)
                     ? GateView.pass(

@@ -54,7 +54,10 @@ import java.util.function.Consumer;
  */
 final class RecoverOperation extends Operation implements MemberReplacement.Extension {
 
-    /** The maximum time from arming the rescue timer to the point of no return. Stopping etcd may take half of it. */
+    /**
+     * The maximum time from arming the rescue timer to the point of no return. Stopping etcd may take half of this
+     * time.
+     */
     private static final Duration COMMIT_TIMEOUT = Duration.ofMinutes(3);
 
     /** The gates that must pass before a removal is resumed. They depend on neither the lock nor the diagnosis. */
@@ -213,7 +216,10 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
         }
     }
 
-    /** Blocks the start early, because the snapshot can take minutes and a reboot would start etcd without data. */
+    /**
+     * Creates the start inhibitor early, because the snapshot can take minutes and a reboot would start etcd without
+     * data.
+     */
     private void blockStartIfEmpty() throws OperationAbortedException {
         try {
             replacement.blockStartIfEmpty();
@@ -360,7 +366,8 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
             replacement.stopAndBlockStart(data, "Recovery " + run.id() + " failed, so this host has no member.");
             data.deleteStaging();
         } catch (RetryLaterException | IOException e) {
-            // A failing disk is a likely cause of the failure, and must not keep the recovery running.
+            // A failing disk is a likely cause of the failure, so a cleanup error must not prevent the recovery from
+            // ending.
             notice = notice.withDetail("Cannot clean up this host: " + e.getMessage());
         }
         return run.fail(

@@ -51,8 +51,8 @@ public final class RecoverProcedure extends ReplacementProcedure {
     /**
      * Creates the procedure.
      *
-     * @param etcd the cluster, reached through the other members first
-     * @param configuredNode supplies this node according to etcd's settings
+     * @param etcd the cluster client, which tries the other members first
+     * @param configuredNode supplies the local node's identity from etcd's settings
      */
     public RecoverProcedure(
             LocalEtcd localEtcd,
@@ -166,7 +166,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
 
     /**
      * Returns what a suspended recovery is waiting for, or empty if it can continue. A suspended recovery must not
-     * reacquire the disruption record, because the recovery of the other member needs it.
+     * reacquire the disruption record, because the down voter's own recovery needs the record.
      */
     private Optional<PendingWork> checkSuspension(OperationCheckpoint checkpoint, ClusterView cluster) {
         ReplacementPlan plan = checkpoint.replacement();

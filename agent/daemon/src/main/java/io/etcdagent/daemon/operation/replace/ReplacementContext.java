@@ -41,7 +41,10 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
         return !member.isStarted() && (member.learner() || !supportsLearners());
     }
 
-    /** Returns whether all reachable members support learners. An older member would add a voter instead. */
+    /**
+     * Returns whether all reachable members support learners. An older etcd version would add the member as a voter
+     * instead.
+     */
     boolean supportsLearners() {
         List<Optional<EtcdVersion>> versions = cluster.statuses()
                 .map(MemberStatus::version)
@@ -57,7 +60,7 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
         return cluster.members().flatMap(list -> configuredMember.findIn(list).entry());
     }
 
-    /** Returns the member list entry with which this node joins, if it already exists. */
+    /** Returns the member list entry of this node's new member, if it already exists. */
     Optional<Member> newMember(ReplacementPlan plan) {
         return entry().filter(member -> !plan.removes(member.id()));
     }

@@ -65,7 +65,7 @@ public final class RestoredData {
      */
     private static final Instant REVISION_EPOCH = Instant.parse("2026-01-01T00:00:00Z");
 
-    /** The bump that etcd's documentation recommends. */
+    /** The revision bump that etcd's documentation recommends. */
     private static final long FALLBACK_BUMP = 1_000_000_000;
 
     /**
@@ -206,7 +206,10 @@ public final class RestoredData {
         }
     }
 
-    /** Returns the first corruption in the data, or empty if it is intact. Reads the whole file, which can be slow. */
+    /**
+     * Returns the first corruption found in the data, or empty if it is intact. Reads the whole file, which can be
+     * slow.
+     */
     Optional<String> findCorruption(Optional<String> backup) {
         try {
             return MvccStore.read(sourceFile(backup), MvccStore::check).value().corruptions().stream()

@@ -127,7 +127,7 @@ public record RollbackAcceptance(
                     || cluster.servingVoters().isEmpty()) {
                 throw notReady("The restored cluster has no quorum.");
             }
-            // An acceptance would also clear the findings that this agent cannot show to the operator.
+            // An acceptance would also clear findings that this agent cannot parse or show to the operator.
             Optional<String> unsupported = cluster.dataLoss().describeUnsupportedKey();
             if (unsupported.isPresent()) {
                 throw new RequestRefusedException(

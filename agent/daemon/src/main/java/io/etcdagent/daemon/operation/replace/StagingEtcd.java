@@ -32,9 +32,9 @@ import java.util.concurrent.TimeUnit;
  * etcd ignores all {@code initial-*} settings once it has a WAL (embed/etcd.go), so the unit can then start on that
  * data with its settings unchanged, whether they come from flags, variables or a config file.
  *
- * <p>The process is a child of the agent, and systemd kills it with the agent. It gets only the settings that it needs
- * to replicate from its peers. It serves no clients, because its only client listener is a socket in the staging
- * directory.
+ * <p>The process is a child of the agent, and systemd kills it with the agent. The process receives only the settings
+ * that it needs to replicate from its peers. It serves no clients, because its only client listener is a socket in the
+ * staging directory.
  */
 public final class StagingEtcd {
 
@@ -42,7 +42,10 @@ public final class StagingEtcd {
     private static final int MAX_LOG_LINES = 200;
     private static final int MAX_LINE_BYTES = 4096;
 
-    /** Passed as environment variables, because etcd ignores unknown variables but rejects unknown flags. */
+    /**
+     * These settings are passed as environment variables, because etcd ignores unknown variables but rejects unknown
+     * flags.
+     */
     private static final List<String> COPIED_SETTINGS = List.of(
             "name",
             "listen-peer-urls",
