@@ -245,4 +245,4 @@ reinstall_on() {
 
 has_no_disruption() { [[ $(api host1 /v1/lock) != *'"disruption"'* ]]; }
 
-revert_upgrade() { run_suggested host1 "To return all members to $1" '--yes --settle 0' && assert all_members_run "$1"; }
+revert_upgrade() { run_suggested host1 "To roll back all members to $1" '--yes --settle 0' && assert all_members_run "$1"; }

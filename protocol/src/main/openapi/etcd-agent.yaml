@@ -1277,8 +1277,8 @@ components:
          not-a-member, no-client-data, can-add-learner, unique-member, peer-connectivity, no-quorum, members-lost,
          data-source, intact-data, wal-applied, latest-data, confirmed, host-lost, remaining-quorum, peer-url,
          peer-listener, nospace-active, no-other-alarm,
-         all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, cluster-key,
-         no-other-rollout, upgrade-path, every-host-checked, settings-supported, no-v2-data, stored-members]
+         all-members-healthy, lock-free, all-agents-running, hook-runnable, cluster-key,
+         no-other-rollout, upgrade-path, all-hosts-checked, settings-supported, no-v2-data, stored-members]
 
     RetryOption:
       description: An etcd-agentctl option that lets the same command pass a gate.
@@ -1467,7 +1467,7 @@ components:
           description: The soft gates to override. Requires a reason.
           items: { type: string, examples: [no-alarm, no-learner-joining, caught-up, stable-quorum, settled] }
         keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm, the number of past revisions to keep. Defaults to 0." }
-        cluster: { type: string, maxLength: 500, description: "Required for rebuild. The cluster name as reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default. For join, the targetCluster of a dry run: the join is refused if the endpoint belongs to another cluster." }
+        cluster: { type: string, maxLength: 500, description: "Required for rebuild. The value reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default. For join, the targetCluster of a dry run: the join is refused if the endpoint belongs to another cluster." }
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }

@@ -16,12 +16,12 @@ public record FailureTolerance(int members, int voters, int healthyVoters) {
         return new FailureTolerance(Math.max(0, healthyVoters - quorum), voters, healthyVoters);
     }
 
-    /** Returns a sentence such as "The cluster can lose 1 member (3 of 3 voters healthy)." */
+    /** Returns a sentence such as "The cluster can tolerate 1 member failure (3 of 3 voters healthy)." */
     public String describe() {
         String tolerance = switch (members) {
             case 0 -> "cannot tolerate a member failure";
-            case 1 -> "can lose 1 member";
-            default -> "can lose " + members + " members";
+            case 1 -> "can tolerate 1 member failure";
+            default -> "can tolerate " + members + " member failures";
         };
         return "The cluster " + tolerance + " (" + healthyVoters + " of " + voters
                 + (voters == 1 ? " voter" : " voters") + " healthy).";

@@ -74,15 +74,14 @@ public enum GateId implements WireEnum {
     LOCK_FREE,
 
     // Before a rollout
-    EVERY_MEMBER_HEALTHY,
-    EVERY_AGENT_PRESENT,
+    ALL_AGENTS_RUNNING,
     HOOK_RUNNABLE,
     CLUSTER_KEY,
     NO_OTHER_ROLLOUT,
 
     // Before an upgrade
     UPGRADE_PATH,
-    EVERY_HOST_CHECKED,
+    ALL_HOSTS_CHECKED,
     SETTINGS_SUPPORTED,
     NO_V2_DATA,
     STORED_MEMBERS;

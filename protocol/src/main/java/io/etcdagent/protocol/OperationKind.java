@@ -83,7 +83,7 @@ public enum OperationKind implements WireEnum {
             case REBUILD -> "Rebuild";
             case CLEAR_ALARM -> "NOSPACE cleanup";
             case JOIN -> "Join";
-            case LEAVE -> "Leave";
+            case LEAVE -> "Leave operation";
             case REMOVE -> "Removal";
             case UPDATE_PEER_URL -> "Peer URL update";
         };

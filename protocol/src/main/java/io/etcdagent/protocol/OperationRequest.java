@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param allowOutage whether to accept an outage of a one- or two-member cluster
  * @param overrides the soft gates to override. Requires a reason
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
- * @param cluster for a rebuild, the cluster name as confirmation; for a join, the expected cluster ID in hexadecimal
+ * @param cluster for a rebuild, the cluster token or ID as confirmation; for a join, the expected cluster ID in hexadecimal
  * @param backup the name or path of the backup to rebuild from. Defaults to the member's data
  * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace
  * @param endpoint the client URL of a voter of the cluster to join

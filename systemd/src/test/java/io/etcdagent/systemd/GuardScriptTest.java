@@ -191,7 +191,7 @@ class GuardScriptTest {
         respond("exit 6");
 
         assertEquals(1, run("wait"));
-        assertEquals(List.of("restart --last-attempt"), calls());
+        assertEquals(List.of("restart --no-wait"), calls());
     }
 
     @ParameterizedTest

@@ -64,7 +64,7 @@ final class AgentOptions {
             names = "--cacert",
             scope = ScopeType.INHERIT,
             paramLabel = "FILE",
-            description = "CA of the agent's certificate (" + CACERT_VARIABLE + ")")
+            description = "CA for verifying the agent (" + CACERT_VARIABLE + ")")
     private @Nullable String cacert;
 
     private final Map<String, String> environment;

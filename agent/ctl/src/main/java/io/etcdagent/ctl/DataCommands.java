@@ -237,7 +237,8 @@ final class DataCommands {
                 names = "--consistency",
                 paramLabel = "l|s",
                 defaultValue = "l",
-                description = "l (linearizable, default) needs a quorum; s (serializable) does not, but may be stale")
+                description =
+                        "l (linearizable, default) needs a quorum; s (serializable) does not, but may return stale data")
         private ConsistencyLevel level = ConsistencyLevel.L;
 
         private DataQuery applyTo(DataQuery query) {

@@ -11,8 +11,8 @@ import picocli.CommandLine.Option;
         name = "guard",
         description = {
             "Acquire the lock for a pending systemd job",
-            "Once etcd-agent-guard.service is enabled, 'systemctl stop', 'systemctl restart' and reboots take one"
-                    + " member down at a time. The service runs this command automatically while the job is pending. See THE GUARD in etcd-agent(8).",
+            "When enabled, etcd-agent-guard.service delays 'systemctl stop', 'systemctl restart' and reboots so that"
+                    + " only one member is down at a time. The service runs this command automatically while the job is pending. See THE GUARD in etcd-agent(8).",
             "The exit status is 0 if the job may proceed, 3 if it must be canceled, and 1 if it must wait."
         },
         footer = {"  systemctl enable --now etcd-agent-guard", "  etcd-agentctl reboot-lock guard --job restart"})
@@ -21,7 +21,7 @@ final class GuardCommand implements Subcommand {
     @Option(names = "--job", required = true, paramLabel = "TYPE", description = "stop, restart or reboot")
     private GuardRequest.Job job = GuardRequest.Job.STOP;
 
-    @Option(names = "--last-attempt", description = "Refuse the job if it would have to wait")
+    @Option(names = "--no-wait", description = "Refuse the job if it would have to wait")
     private boolean lastAttempt;
 
     @Override

@@ -51,7 +51,7 @@ final class HealthCommands {
             description = {
                 "Show the health of the cluster and this node",
                 "Works without quorum. The first line reports the most severe problem. The exit status is 0 if healthy, 5"
-                        + " if degraded, and 4 without quorum. Warnings do not affect it. -o classic prints the"
+                        + " if degraded, and 4 without quorum. Warnings do not affect it. -o classic uses the output"
                         + " format of 'etcdctl cluster-health'. To change the warning thresholds, see"
                         + " ETCD_AGENT_WARN_* in etcd-agent(8)."
             },

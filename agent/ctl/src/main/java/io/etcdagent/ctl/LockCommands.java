@@ -47,8 +47,8 @@ final class LockCommands {
             name = "unlock",
             description = {
                 "Remove a stale disruption record (last resort)",
-                "A disruption record marks a member as down for maintenance. While it exists, no agent stops another"
-                        + " member. The agent that created the record removes it once its member is healthy.",
+                "A disruption record marks a member as down for maintenance. While it exists, no other member can"
+                        + " be stopped. The agent that created the record removes it once its member is healthy.",
                 "Without OPERATION, shows the record and how to remove it. The exit status is then 2 if a record"
                         + " exists."
             },

@@ -319,7 +319,7 @@ public final class Main {
         }
         return Notice.of(String.valueOf(e.getMessage()))
                 .withDetail(
-                        "Check the socket or address, and that etcd-agent and etcd-agentctl have the same version.");
+                        "Check that the socket or address is correct and that etcd-agent and etcd-agentctl are the same version.");
     }
 
     private static Notice withHelpStep(Notice notice, CommandLine commandLine) {

@@ -111,7 +111,7 @@ final class OperationCommands {
             name = "stop",
             description = {
                 "Stop the local member for maintenance",
-                "Until you run 'start', no agent stops another member, and 'etcd-agentctl health' shows the reason"
+                "Until you run 'start', no other member can be stopped, and 'etcd-agentctl health' shows the reason"
                         + " on all nodes. If the host reboots, etcd may start automatically, but you must still run 'start' before another member can be restarted.",
                 "Before replacing the disk, run 'systemctl disable etcd', so that a reboot does not start etcd without"
                         + " its data. Re-enable it when you are done.",
@@ -132,7 +132,7 @@ final class OperationCommands {
                 "Start the local member after maintenance",
                 "Waits until the member is healthy, and fails on timeout. No other member is restarted until this"
                         + " one is healthy.",
-                "Refused if the start is unsafe: the data is missing, force-new-cluster is set, or the etcd version"
+                "Refused if it is unsafe to start etcd: the data is missing, force-new-cluster is set, or the etcd version"
                         + " is incompatible with the cluster. If the data is lost, run 'recover'"
                         + " instead, which also"
                         + " ends the maintenance.",
@@ -346,7 +346,7 @@ final class OperationCommands {
                         + " are missing from that data are lost. Run this on one node only: the one with the"
                         + " latest data. Then join the other nodes, one at a time, with the printed command."
                         + " Their old data is kept.",
-                "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by typing the cluster name (see --confirm)."
+                "Refused while a quorum of voters is running, or if newer data may exist. You must confirm by entering the cluster token or ID (see --confirm)."
                         + " To restore a backup into a healthy cluster, first stop etcd on the"
                         + " other hosts.",
                 "Bumps the revision, so that watch clients such as Kubernetes do not need a restart. Prints a warning if"
@@ -399,14 +399,14 @@ final class OperationCommands {
             }
             if (!ctl.terminal().interactive()) {
                 throw CommandException.usage(
-                        "Cannot ask for the cluster name without a terminal. Add --confirm NAME, or --dry-run to see"
+                        "Cannot ask for confirmation without a terminal. Add --confirm NAME, or --dry-run to see"
                                 + " the plan.");
             }
             if (runner.runToCompletion(rebuildRequest(null).withDryRun(true)).state() != OperationState.SUCCEEDED) {
                 return ExitCode.REFUSED;
             }
             String input = ctl.terminal()
-                    .prompt("Writes after the restored revision will be lost. To rebuild, type the cluster name"
+                    .prompt("Writes after the restored revision will be lost. To rebuild, enter the cluster token or ID"
                             + " (shown above):")
                     .orElse("");
             return input.isEmpty() ? ctl.reportNotConfirmed() : runner.run(rebuildRequest(input));

@@ -28,7 +28,7 @@ import picocli.CommandLine.ScopeType;
         description = {
             "Read a member's write-ahead log without etcd",
             "The WAL is never modified, and can be read while etcd is running. The exit status is 1 if it is"
-                    + " corrupt. etcd repairs a torn last record automatically. Any other corruption of the WAL prevents it from starting."
+                    + " corrupt. etcd repairs a torn last record automatically. Any other WAL corruption prevents etcd from starting."
         },
         footer = "  etcd-agentctl wal summary --dir /var/lib/etcd")
 final class WalCommand {
@@ -104,7 +104,7 @@ final class WalCommand {
                                     + wal.startSnapshot()
                                             .map(name -> "snapshot " + name)
                                             .orElse("the first entry")
-                                    + ", up to entry " + formatUnsigned(wal.lastIndexAtStart())
+                                    + ", up to entry " + formatUnsigned(wal.lastReplayedIndex())
                             : Color.RED.apply("etcd cannot start from this WAL")));
             wal.corruptions().forEach(corruption -> lines.addAll(formatCorruption(corruption)));
             if (wal.running()) {

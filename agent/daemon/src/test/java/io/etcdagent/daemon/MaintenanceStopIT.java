@@ -79,7 +79,7 @@ final class MaintenanceStopIT {
         agent.runToSuccess(OperationKind.STOP);
         agent.terminate();
         Path checkpointFile = agent.stateDirectory().resolve("operation.json");
-        Files.move(checkpointFile, checkpointFile.resolveSibling("operation.json.aside"), REPLACE_EXISTING);
+        Files.move(checkpointFile, checkpointFile.resolveSibling("operation.json.corrupt"), REPLACE_EXISTING);
         agent.start();
 
         agent.awaitPendingWork("started outside the agent");

@@ -122,7 +122,7 @@ final class OperationHistoryIT {
         agent.terminate();
         Files.move(
                 checkpointFile,
-                checkpointFile.resolveSibling("operation.json.aside"),
+                checkpointFile.resolveSibling("operation.json.corrupt"),
                 StandardCopyOption.REPLACE_EXISTING);
         agent.start();
 

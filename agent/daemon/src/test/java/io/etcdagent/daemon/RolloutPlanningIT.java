@@ -42,7 +42,7 @@ final class RolloutPlanningIT {
         assertEquals(RolloutState.PLANNED, plan.state());
         assertEquals(leader.name(), plan.members().get(2).name());
         List<String> gates = plan.gates().stream().map(GateView::name).toList();
-        assertTrue(gates.containsAll(List.of("others-healthy", "every-agent-present")), plan.toString());
+        assertTrue(gates.containsAll(List.of("others-healthy", "all-agents-running")), plan.toString());
         assertTrue(plan.gates().stream().allMatch(GateView::passed), plan.toString());
 
         assertEquals(initialKeys, etcdctl.run("get", "--prefix", ROLLOUTS_PREFIX));
@@ -81,7 +81,7 @@ final class RolloutPlanningIT {
         RolloutView plan = agents.get(0).startRollout(request(true));
 
         assertEquals(
-                List.of("every-agent-present"),
+                List.of("all-agents-running"),
                 refusal.gates().stream().map(GateView::name).toList());
         assertTrue(refusal.gates().get(0).evidence().contains(missingAgent.name()), refusal.toString());
         assertTrue(plan.gates().stream().allMatch(GateView::passed), plan.toString());

@@ -189,7 +189,7 @@ final class RequestParser {
     }
 
     private static void checkTargetVersion(@Nullable String version, @Nullable String hook) throws ApiException {
-        require(FieldRules.isVersion(version), "\"targetVersion\" must be an etcd release, such as 3.6.17.");
+        require(FieldRules.isVersion(version), "The target version must be a version number, such as 3.6.17.");
         require(
                 version == null || (hook != null && !OperationRequest.isRebootHook(hook)),
                 "\"targetVersion\" requires a \"hook\" that installs it.");

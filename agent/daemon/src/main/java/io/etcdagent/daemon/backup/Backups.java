@@ -321,7 +321,7 @@ public final class Backups implements AutoCloseable {
 
     private void forceBackup(Duration interval) {
         String warning = "This node was skipped for " + MAX_MISSED_INTERVALS + " intervals and now creates backups"
-                + " regardless of the rotation. Unless on-demand backups have taken their place, the keys under "
+                + " regardless of the rotation. If no on-demand backups were taken in that time, the keys under "
                 + keys.backups()
                 + " are forged.";
         log.warn("{}", warning);

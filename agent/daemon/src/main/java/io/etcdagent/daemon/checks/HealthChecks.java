@@ -422,7 +422,7 @@ public record HealthChecks(
     private NodeMeasurements requireMeasurement() throws NoResultException {
         NodeMeasurements node = latest.orElseThrow(HealthChecks::noMeasurementException);
         if (age.compareTo(MAX_MEASUREMENT_AGE) > 0) {
-            throw new NoResultException("measurements have been stuck for " + formatDuration(seconds(age))
+            throw new NoResultException("no measurement has completed for " + formatDuration(seconds(age))
                     + ". Check etcd's disk and journalctl -u etcd-agent -n 50");
         }
         return node;

@@ -18,7 +18,7 @@ public enum Setting {
     VERIFY_TIMEOUT("300", "Time limit for a restarted member to become healthy and catch up, in seconds."),
     HOOK_TIMEOUT(
             "600", "Time limit for a restart hook, in seconds. On timeout, the hook is killed and etcd is started."),
-    BACKUP_INTERVAL("", "Backup interval, such as 6h. Each backup is created by one of the agents with this setting."),
+    BACKUP_INTERVAL("", "Backup interval, such as 6h. If set on several hosts, only one of them creates each backup."),
     BACKUP_DIR("", "Directory for the backups taken on this host."),
     BACKUP_RETENTION(
             "4,2d",
@@ -46,7 +46,7 @@ public enum Setting {
     WARN_FSYNC_LATENCY(Check.FSYNC_LATENCY, "Maximum p99 latency of WAL fsync."),
     WARN_COMMIT_LATENCY(Check.COMMIT_LATENCY, "Maximum p99 latency of commits to the database file."),
     WARN_LEADER_CHANGES(Check.LEADER_CHANGES, "Maximum number of leader changes per hour."),
-    WARN_RAFT_LAG(Check.RAFT_LAG, "Maximum number of Raft entries that a member may lag behind the leader."),
+    WARN_RAFT_LAG(Check.RAFT_LAG, "Maximum lag of a member behind the leader, in Raft entries."),
     WARN_CERTIFICATE_EXPIRY(
             Check.CERTIFICATE_EXPIRY,
             "Minimum remaining validity of the certificates that etcd and the agent use or trust."),

@@ -118,7 +118,7 @@ record DiskEvidence(
     }
 
     private boolean hasWalEntries() {
-        return wal.isPresent() && wal.get().lastIndexAtStart() != 0;
+        return wal.isPresent() && wal.get().lastReplayedIndex() != 0;
     }
 
     /** Met if the disk confirms a log line that reports missing data. */
@@ -149,10 +149,10 @@ record DiskEvidence(
         long lastIndex = Long.parseLong(panic.group(2));
         return checkWal(evidence, summary -> {
             String message = describeEnd(summary) + ", and the leader expected index " + commitIndex + ".";
-            if (summary.lastIndexAtStart() >= commitIndex) {
+            if (summary.lastReplayedIndex() >= commitIndex) {
                 return ConditionResult.unmet(message);
             }
-            return summary.lastIndexAtStart() == lastIndex
+            return summary.lastReplayedIndex() == lastIndex
                     ? ConditionResult.met(message)
                     : ConditionResult.unknown(message);
         });
@@ -337,7 +337,7 @@ record DiskEvidence(
     /** Applies only to a WAL that etcd would accept, because the last index of a corrupt WAL is unreliable. */
     private static boolean endsBefore(WalSummary summary, Mark mark) {
         return summary.startable()
-                && new Mark(summary.lastTermAtStart(), summary.lastIndexAtStart(), "").isMissingEntriesOf(mark);
+                && new Mark(summary.lastReplayedTerm(), summary.lastReplayedIndex(), "").isMissingEntriesOf(mark);
     }
 
     /** Describes the WAL's last index and owner, and compares its commit index with the highest among the peers. */
@@ -418,8 +418,8 @@ record DiskEvidence(
     }
 
     private static String describeEnd(WalSummary summary) {
-        return "The WAL ends at index " + formatUnsigned(summary.lastIndexAtStart()) + " (term "
-                + formatUnsigned(summary.lastTermAtStart()) + ")";
+        return "The WAL ends at index " + formatUnsigned(summary.lastReplayedIndex()) + " (term "
+                + formatUnsigned(summary.lastReplayedTerm()) + ")";
     }
 
     private static long commitIndex(WalSummary summary) {

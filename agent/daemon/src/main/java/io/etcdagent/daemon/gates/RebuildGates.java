@@ -188,7 +188,7 @@ public final class RebuildGates {
     }
 
     /**
-     * The cluster name with which the operator confirms the rebuild.
+     * The cluster token or ID with which the operator confirms the rebuild.
      *
      * @param providedName the name in the request; may be empty only in a dry run
      */
@@ -266,7 +266,7 @@ public final class RebuildGates {
         if (!unresponsiveVoters.isEmpty() && !unlistedIds.isEmpty()) {
             return failWithOverride(
                     GateId.MEMBERS_LOST,
-                    "The data has members that this agent has not seen: " + String.join(", ", unlistedIds)
+                    "The database lists members that are unknown to this agent: " + String.join(", ", unlistedIds)
                             + ". They may be serving clients or have newer data.",
                     "Run the rebuild on one of them. Override this gate only if they are permanently lost.");
         }
@@ -387,11 +387,11 @@ public final class RebuildGates {
             return pass("The rebuild of cluster '" + expectedName + "' is confirmed.");
         }
         GateResult result = confirmation.dryRun() && providedName == null
-                ? pass("A rebuild must be confirmed with the cluster name '" + expectedName + "'.")
+                ? pass("A rebuild must be confirmed by entering '" + expectedName + "'.")
                 : fail(
                         providedName == null
-                                ? "Cluster name missing: expected '" + expectedName + "'."
-                                : "Cluster name mismatch: expected '" + expectedName + "', got '" + providedName + "'.",
+                                ? "Confirmation missing: expected '" + expectedName + "'."
+                                : "Confirmation mismatch: expected '" + expectedName + "', got '" + providedName + "'.",
                         "Make sure that you are on the right host.");
         return result.withRetry(new RetryOption("--confirm", expectedName));
     }

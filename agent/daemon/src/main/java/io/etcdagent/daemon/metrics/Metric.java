@@ -86,7 +86,7 @@ public record Metric(String type, String name, List<String> labels, String help)
             gauge etcd_agent_operation_running{kind}
                 1 if an operation of this kind is running on this node.
             gauge etcd_agent_pending_work{state}
-                1 if a previous operation left this node in the state: cleanup (cleanup is pending), unhealthy (the
+                1 if this node has pending work in the given state: cleanup (cleanup is pending), unhealthy (the
                 member has not recovered yet) or maintenance (etcd is stopped, or the host may reboot).
             counter etcd_agent_operations_total{kind, outcome}
                 Completed operations on this node by kind and outcome, excluding dry runs.
@@ -125,7 +125,7 @@ public record Metric(String type, String name, List<String> labels, String help)
             counter etcd_agent_etcd_slow_applies_total
                 Slow apply requests on the local etcd since it started.
             gauge etcd_agent_certificate_expiry_timestamp_seconds{path}
-                Expiry time of each certificate file in use: that of the leaf, or of the CA that expires last.
+                Expiry time of each certificate file in use (the leaf certificate, or the last CA to expire).
             gauge etcd_agent_disk_free_bytes{path}
                 Space available to the etcd user on the file system that holds etcd's data or WAL.
             gauge etcd_agent_disk_size_bytes{path}

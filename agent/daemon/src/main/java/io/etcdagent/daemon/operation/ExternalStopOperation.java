@@ -57,7 +57,7 @@ final class ExternalStopOperation extends Operation {
             stop.recheckAndCommit();
             // Write the checkpoint before notifying the caller, because the agent must find the lock after a crash or a
             // reboot.
-            run.enterPhase(Phase.HOOK, "recording that etcd can be stopped");
+            run.enterPhase(Phase.HOOK, "marking the member as ready to stop");
             return OperationResult.of(OperationState.SUCCEEDED, describeSuccess());
         } catch (OperationAbortedException e) {
             return run.undo(e);

@@ -31,7 +31,7 @@ final class FileOperationStore implements OperationStore {
                             "Operations on this node are blocked until the file is moved aside and the agent is restarted.")
                     .withNext(
                             "To move it aside",
-                            "mv " + ShellWords.quote(file.path()) + " " + ShellWords.quote(file.path() + ".aside"));
+                            "mv " + ShellWords.quote(file.path()) + " " + ShellWords.quote(file.path() + ".corrupt"));
             throw new OperationStoreException(notice, e);
         }
     }

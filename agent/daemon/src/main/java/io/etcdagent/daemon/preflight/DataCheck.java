@@ -115,7 +115,7 @@ final class DataCheck {
             DataDirectory data, String reason, NextStart nextStart, ClusterView cluster) {
         return new PreflightFinding(
                 Kind.START_BLOCKED,
-                "etcd is blocked from starting by the directory " + data.inhibitorPath() + ". " + reason,
+                "The directory " + data.inhibitorPath() + " prevents etcd from starting. " + reason,
                 startBlockedRemedy(data, nextStart, cluster));
     }
 

@@ -137,7 +137,7 @@ final class EtcdValidator {
                     Kind.NOT_CHECKED,
                     "Skipped the validation of " + file.path() + ": cannot write a temporary copy (" + e.getMessage()
                             + ").",
-                    "Free space in /tmp"));
+                    "Free up space in /tmp"));
         }
         List<PreflightFinding> findings = new ArrayList<>();
         try {

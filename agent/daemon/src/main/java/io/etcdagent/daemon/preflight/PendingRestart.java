@@ -33,7 +33,7 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error) {
         return isPending()
                 ? "Restart pending: " + String.join("; ", reasons) + "."
                 : error.map(notice -> "No result: " + notice.summary())
-                        .orElse("etcd runs with its current binary, settings and CA files.");
+                        .orElse("etcd is running with the current binary, settings and CA files.");
     }
 
     CheckView toView() {

@@ -107,7 +107,7 @@ public final class UpgradeCheck {
     }
 
     private static GateView notChecked(String reason) {
-        return GateView.fail(GateId.EVERY_HOST_CHECKED, "Cannot complete the check: " + reason + ".")
+        return GateView.fail(GateId.ALL_HOSTS_CHECKED, "Cannot complete the check: " + reason + ".")
                 .withRemedy("Retry. If the error persists, run etcd-agent --check-config on that host.");
     }
 

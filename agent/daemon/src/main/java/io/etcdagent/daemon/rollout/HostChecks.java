@@ -147,7 +147,7 @@ public final class HostChecks {
                     .ifPresent(id -> results.put(id.hex(), upgradeCheck.check(target, cluster)));
             Poller.of(time, POLL_INTERVAL).await(deadline, () -> collectResults(request, members, key, results));
         } catch (UnusableKeyException | EtcdException e) {
-            return List.of(GateView.fail(GateId.EVERY_HOST_CHECKED, "Cannot check the hosts: " + e.getMessage()));
+            return List.of(GateView.fail(GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts: " + e.getMessage()));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
@@ -169,7 +169,7 @@ public final class HostChecks {
     /** Lists each finding once, grouped by gate, with the affected members. */
     private static List<GateView> merge(List<RolloutMemberView> members, Map<String, List<GateView>> results) {
         GateView noResult = GateView.fail(
-                        GateId.EVERY_HOST_CHECKED,
+                        GateId.ALL_HOSTS_CHECKED,
                         "The agent did not respond within " + RESULT_TIMEOUT.toSeconds() + " s.")
                 .withRemedy(
                         "Make sure that all agents run the same version and that no other upgrade check is in progress, then retry.");
@@ -183,7 +183,7 @@ public final class HostChecks {
         }
         if (namesByFinding.isEmpty()) {
             return List.of(GateView.pass(
-                    GateId.EVERY_HOST_CHECKED, "The hook, settings and data of every host are ready for the upgrade."));
+                    GateId.ALL_HOSTS_CHECKED, "The hook, settings and data of every host are ready for the upgrade."));
         }
         return namesByFinding.entrySet().stream()
                 .sorted(Comparator.comparing(entry -> entry.getKey().name()))

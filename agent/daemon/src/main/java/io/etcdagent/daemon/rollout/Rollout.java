@@ -123,7 +123,7 @@ public record Rollout(
     }
 
     /** Returns the requester for the audit log. The name is labeled "unverified" because it was read from etcd. */
-    String claimedRequester() {
+    String unverifiedRequester() {
         return "rollout " + id() + " (unverified requester: " + view.requestedBy() + ")";
     }
 

@@ -138,9 +138,10 @@ public final class RolloutAuthorizer {
                         .withDetail("Either it was restored in etcd, or the clocks differ. Start a new rollout there.")
                         .withNext(ABORT));
             case UNKNOWN ->
-                Optional.of(Notice.of("The rollout is older than the agent's state on " + host + ".")
-                        .withDetail(
-                                "Its hook may already have run there. To run it anyway, resume the rollout there."));
+                Optional.of(
+                        Notice.of("The rollout is older than the agent's state on " + host + ".")
+                                .withDetail(
+                                        "The hook may already have run on that host. To run it anyway, resume the rollout from that host."));
         };
     }
 

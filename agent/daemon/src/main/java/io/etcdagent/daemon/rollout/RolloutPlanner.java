@@ -88,12 +88,12 @@ public final class RolloutPlanner {
     /** Returns the gates that a rollout checks in addition to the stop gates. */
     public static Set<GateId> gateIds() {
         return Set.of(
-                GateId.EVERY_MEMBER_HEALTHY,
-                GateId.EVERY_AGENT_PRESENT,
+                GateId.ALL_MEMBERS_HEALTHY,
+                GateId.ALL_AGENTS_RUNNING,
                 GateId.HOOK_RUNNABLE,
                 GateId.CLUSTER_KEY,
                 GateId.UPGRADE_PATH,
-                GateId.EVERY_HOST_CHECKED,
+                GateId.ALL_HOSTS_CHECKED,
                 GateId.SETTINGS_SUPPORTED,
                 GateId.NO_V2_DATA,
                 GateId.STORED_MEMBERS);
@@ -348,8 +348,7 @@ public final class RolloutPlanner {
                     clusterKey.passed()
                             ? hostChecks.checkAll(members, target, hook, cluster)
                             : List.of(GateView.fail(
-                                            GateId.EVERY_HOST_CHECKED,
-                                            "Cannot check the hosts without the cluster key.")
+                                            GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
                                     .withCause(GateId.CLUSTER_KEY)));
         });
         return gates;
@@ -361,18 +360,18 @@ public final class RolloutPlanner {
                 .map(Member::label)
                 .toList();
         if (unhealthy.isEmpty() && !cluster.observations().isEmpty()) {
-            return GateView.pass(GateId.EVERY_MEMBER_HEALTHY, "All members are healthy.");
+            return GateView.pass(GateId.ALL_MEMBERS_HEALTHY, "All members are healthy.");
         }
         String evidence = unhealthy.isEmpty()
                 ? "No member list is available."
                 : "Unhealthy members: " + String.join(", ", unhealthy) + ".";
-        return GateView.fail(GateId.EVERY_MEMBER_HEALTHY, evidence, CHECK_HEALTH);
+        return GateView.fail(GateId.ALL_MEMBERS_HEALTHY, evidence, CHECK_HEALTH);
     }
 
     private GateView checkAgentsPresent(ClusterView cluster, List<RolloutMemberView> members, Deadline deadline) {
         if (cluster.servingVoters().isEmpty()) {
             return GateView.fail(
-                    GateId.EVERY_AGENT_PRESENT,
+                    GateId.ALL_AGENTS_RUNNING,
                     "Cannot determine which agents are running: the cluster has no quorum.",
                     CHECK_HEALTH);
         }
@@ -380,12 +379,12 @@ public final class RolloutPlanner {
         try {
             missing = awaitAgents(members, agent -> true, deadline);
         } catch (CoordinationException e) {
-            return GateView.fail(GateId.EVERY_AGENT_PRESENT, e.getMessage(), CHECK_HEALTH);
+            return GateView.fail(GateId.ALL_AGENTS_RUNNING, e.getMessage(), CHECK_HEALTH);
         }
         return missing.isEmpty()
-                ? GateView.pass(GateId.EVERY_AGENT_PRESENT, "Every member has a running agent.")
+                ? GateView.pass(GateId.ALL_AGENTS_RUNNING, "Every member has a running agent.")
                 : GateView.fail(
-                        GateId.EVERY_AGENT_PRESENT,
+                        GateId.ALL_AGENTS_RUNNING,
                         "No agent is running for " + String.join(", ", missing) + ".",
                         new NextStep("On each of those hosts", "systemctl start etcd-agent"),
                         new NextStep("To list the running agents", "etcd-agentctl agents"));
@@ -400,7 +399,7 @@ public final class RolloutPlanner {
             String keyId = authorizer.keySource().read().id();
             if (!agentsPresent.passed()) {
                 return GateView.fail(GateId.CLUSTER_KEY, "Cannot compare the cluster keys of all agents.")
-                        .withCause(GateId.EVERY_AGENT_PRESENT);
+                        .withCause(GateId.ALL_AGENTS_RUNNING);
             }
             List<String> mismatched = awaitAgents(members, agent -> keyId.equals(agent.clusterKeyId()), deadline);
             return mismatched.isEmpty()

@@ -193,7 +193,7 @@ final class RolloutWorker {
     private void write(Rollout updated) throws CoordinationException {
         if (store.write(updated).isPresent() && !updated.isActive()) {
             OperationEvents.audit(
-                    updated.claimedRequester(),
+                    updated.unverifiedRequester(),
                     "rollout " + updated.id(),
                     updated.view().state().wireName() + ": " + updated.view().message());
         }
@@ -314,7 +314,7 @@ final class RolloutWorker {
                 .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
                 .withHook(rollout.view().hook())
                 .withIfRequired(rollout.view().ifRequired());
-        String requestedBy = rollout.claimedRequester();
+        String requestedBy = rollout.unverifiedRequester();
         try {
             OperationView view = operations.submit(request, requestedBy, gateTimeout, Optional.empty());
             operationId = view.id();

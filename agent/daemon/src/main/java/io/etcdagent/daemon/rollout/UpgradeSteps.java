@@ -264,7 +264,7 @@ public final class UpgradeSteps {
             steps.add(START_IF_DOWN);
         }
         steps.add(new NextStep(
-                "To return all members to " + previous,
+                "To roll back all members to " + previous,
                 "etcd-agentctl rollout abort && etcd-agentctl upgrade " + previous + " --hook " + hook));
         return view.toBuilder()
                 .notice(notice.withNext(steps.stream().map(NextStep::optional).toList()))

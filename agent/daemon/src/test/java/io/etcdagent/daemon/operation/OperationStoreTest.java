@@ -46,7 +46,7 @@ class OperationStoreTest {
         String error = errorMessage(() -> store("checkpoint").read());
 
         assertTrue(error.startsWith("Cannot read the checkpoint " + path + ": "), error);
-        assertTrue(error.endsWith("mv " + path + " " + path + ".aside"), error);
+        assertTrue(error.endsWith("mv " + path + " " + path + ".corrupt"), error);
         assertEquals(content, Files.readString(path, StandardCharsets.ISO_8859_1));
     }
 

@@ -307,6 +307,6 @@ final class RolloutTest {
 
     @Test
     void claimedRequester_marksStoredNameAsClaim() {
-        assertEquals("rollout r1 (unverified requester: uid 0)", initial.claimedRequester());
+        assertEquals("rollout r1 (unverified requester: uid 0)", initial.unverifiedRequester());
     }
 }

@@ -206,7 +206,7 @@ final class Shell {
         };
     }
 
-    /** Shows the plan and confirms it. A rebuild is confirmed with the cluster name that the plan shows. */
+    /** Shows the plan and confirms it. A rebuild is confirmed with the cluster token or ID that the plan shows. */
     private Output runIfConfirmed(SimulatedHost host, String line, OperationRequest request)
             throws ApiException, RequestRefusedException, AgentUnreachableException {
         OperationView plan = runOperation(host, request.withDryRun(true));

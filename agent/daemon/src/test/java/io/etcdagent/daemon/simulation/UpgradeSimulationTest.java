@@ -273,7 +273,7 @@ class UpgradeSimulationTest {
                     .orElseThrow();
 
             assertEquals(
-                    List.of(GateId.EVERY_HOST_CHECKED.wireName()),
+                    List.of(GateId.ALL_HOSTS_CHECKED.wireName()),
                     Gate.failed(plan.gates()).stream().map(GateView::name).toList());
         });
     }

@@ -35,7 +35,7 @@ import org.jspecify.annotations.Nullable;
  * @param end the end of the last valid record
  * @param startSnapshot the snapshot that etcd would start from, which is the latest one that is valid, committed and
  *     recorded in the WAL. Empty if etcd would replay from the first entry
- * @param lastIndexAtStart the last index that etcd would have after starting
+ * @param lastReplayedIndex the last index that etcd would have after starting
  * @param startable whether the WAL and snapshots allow etcd to start
  */
 @Json
@@ -49,7 +49,7 @@ public record WalSummary(
         WalPosition end,
         List<WalCorruption> corruptions,
         Optional<String> startSnapshot,
-        long lastIndexAtStart,
+        long lastReplayedIndex,
         boolean startable) {
 
     /** The last contiguous range of entries. */
@@ -88,9 +88,9 @@ public record WalSummary(
         return startSnapshot.map(name -> parseNameField(name, 1)).orElse(0L);
     }
 
-    /** Returns the term of the entry at {@link #lastIndexAtStart}. */
-    public long lastTermAtStart() {
-        return entries.filter(range -> range.lastIndex() == lastIndexAtStart)
+    /** Returns the term of the entry at {@link #lastReplayedIndex}. */
+    public long lastReplayedTerm() {
+        return entries.filter(range -> range.lastIndex() == lastReplayedIndex)
                 .map(Entries::lastTerm)
                 .or(() -> startSnapshot.map(name -> parseNameField(name, 0)))
                 .orElse(0L);

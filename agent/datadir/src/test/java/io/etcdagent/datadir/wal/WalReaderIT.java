@@ -83,8 +83,8 @@ final class WalReaderIT {
 
             assertEquals(List.of(), summary.corruptions());
             assertFalse(summary.running());
-            assertEquals(index, summary.lastIndexAtStart());
-            assertEquals(status.getRaftTerm(), summary.lastTermAtStart());
+            assertEquals(index, summary.lastReplayedIndex());
+            assertEquals(status.getRaftTerm(), summary.lastReplayedTerm());
             assertEquals(index, summary.hardState().orElseThrow().commit());
             assertEquals(status.getRaftTerm(), summary.hardState().orElseThrow().term());
             assertEquals(
@@ -140,8 +140,8 @@ final class WalReaderIT {
                 WalSummary liveSummary = summary(etcd);
                 assertTrue(liveSummary.running());
                 assertEquals(List.of(), liveSummary.corruptions());
-                assertTrue(liveSummary.lastIndexAtStart() >= previousIndex, "the last index decreased");
-                previousIndex = liveSummary.lastIndexAtStart();
+                assertTrue(liveSummary.lastReplayedIndex() >= previousIndex, "the last index decreased");
+                previousIndex = liveSummary.lastReplayedIndex();
                 readCount++;
                 twoReads.countDown();
             }
@@ -154,7 +154,7 @@ final class WalReaderIT {
 
             assertEquals(List.of(), summary.corruptions());
             assertTrue(MemberFiles.segments(Path.of(summary.directory())).size() > 1, summary::toString);
-            assertEquals(index, summary.lastIndexAtStart());
+            assertEquals(index, summary.lastReplayedIndex());
             assertEquals(
                     LARGE_VALUE_COUNT,
                     entries(summary).stream()
@@ -167,7 +167,7 @@ final class WalReaderIT {
     /** Returns the number of large entries in purged segments. All but the first few entries are large. */
     private static long purgedEntryCount(WalSummary summary) {
         long first = summary.entries().orElseThrow().firstIndex();
-        return first == 1 ? 0 : first - 1 - (summary.lastIndexAtStart() - LARGE_VALUE_COUNT);
+        return first == 1 ? 0 : first - 1 - (summary.lastReplayedIndex() - LARGE_VALUE_COUNT);
     }
 
     @Test
@@ -195,7 +195,7 @@ final class WalReaderIT {
             Await.until("etcd is healthy", TIMEOUT, etcd.member()::isHealthy);
             etcd.member().stop();
             assertEquals(List.of(), summary(etcd).corruptions(), "etcd has repaired the WAL");
-            assertTrue(summary(etcd).lastIndexAtStart() >= tornSummary.lastIndexAtStart());
+            assertTrue(summary(etcd).lastReplayedIndex() >= tornSummary.lastReplayedIndex());
 
             // Corrupt the payload, because etcd might log a different error for an invalid length or type.
             flipBit(segment, findOffset("key10", segment));

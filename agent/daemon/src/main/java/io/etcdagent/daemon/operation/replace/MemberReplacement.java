@@ -168,7 +168,7 @@ final class MemberReplacement {
     private final StagingEtcd stagingEtcd;
     private final Extension extension;
 
-    private volatile boolean awaitingAcknowledgement;
+    private volatile boolean awaitingAcknowledgment;
     private volatile boolean acknowledged;
 
     private boolean oldDataNeeded;
@@ -325,7 +325,7 @@ final class MemberReplacement {
 
     /** Acknowledges a reported data mismatch. Returns false if there is none. May be called from any thread. */
     boolean acknowledge() {
-        if (!awaitingAcknowledgement) {
+        if (!awaitingAcknowledgment) {
             return false;
         }
         acknowledged = true;
@@ -768,7 +768,7 @@ final class MemberReplacement {
                 .withNext(COMPARE_HASHES)
                 .withNext(new NextStep("To accept the mismatch and allow restarts", "etcd-agentctl cancel " + run.id())
                         .onlyIf(NextStep.Condition.LOSS_ACCEPTED));
-        awaitingAcknowledgement = true;
+        awaitingAcknowledgment = true;
         while (!acknowledged) {
             run.reportProgress(mismatchNotice.text());
             memberStart.ensureRunning();

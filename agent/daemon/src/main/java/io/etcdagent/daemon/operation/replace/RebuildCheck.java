@@ -52,7 +52,7 @@ public final class RebuildCheck {
      * The parameters of a rebuild request.
      *
      * @param backup the backup to restore, or null to use the local member's data
-     * @param cluster the cluster name that the operator gave as confirmation
+     * @param cluster the cluster token or ID that the operator gave as confirmation
      */
     @Json
     public record RebuildParameters(
@@ -185,7 +185,7 @@ public final class RebuildCheck {
     }
 
     /**
-     * Returns the cluster name that the operator must confirm. etcd's default token is not used, because it is not
+     * Returns the cluster token or ID that the operator must confirm. etcd's default token is not used, because it is not
      * unique.
      */
     private String clusterName(ClusterView cluster) {

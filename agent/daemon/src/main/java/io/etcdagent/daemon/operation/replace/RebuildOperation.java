@@ -70,7 +70,7 @@ final class RebuildOperation extends Operation {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
 
     private static final String NO_BUMP_WARNING =
-            "The revision was not bumped (requires etcd 3.4.27 or 3.5.10), so watch clients may miss changes."
+            "The revision was not bumped (requires etcd 3.4.27+ or 3.5.10+), so watch clients may miss changes."
                     + " Restart all of them, including kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
     private final LocalEtcd localEtcd;
@@ -437,7 +437,7 @@ final class RebuildOperation extends Operation {
                         restoredData.canBumpRevision()
                                 ? "would bump the revision and mark it as compacted,"
                                         + " so that watch clients resynchronize"
-                                : "would not bump the revision (requires etcd 3.4.27 or 3.5.10),"
+                                : "would not bump the revision (requires etcd 3.4.27+ or 3.5.10+),"
                                         + " so all watch clients would need a restart");
             } catch (IOException e) {
                 return OperationResult.of(

@@ -196,7 +196,7 @@ final class RecoverGateCheck implements OperationGates {
                         configured.findIn(cluster.members().orElseThrow()).entry())
                 .filter(member -> !cluster.isServing(member))
                 .ifPresent(member -> steps.add(new NextStep(
-                                "To remove the former member of this host, which blocks the cleanup",
+                                "To remove the former member of this host, which prevents the alarm from being cleared",
                                 "etcdctl member remove " + member.id().hex())
                         .on(servingHost)));
         steps.add(new NextStep("To clear the alarm", "etcd-agentctl alarms clear").on(servingHost));
