@@ -44,7 +44,7 @@ public final class Main {
 
             Monitors and manages the etcd member on this host. Runs in the foreground until SIGTERM.
             Stopping the agent does not stop etcd.
-            Query it with etcd-agentctl, or with: curl --unix-socket SOCKET http://agent/v1/health
+            Query the agent with etcd-agentctl, or with: curl --unix-socket SOCKET http://agent/v1/health
 
               --check-config   Print each setting with its value and source, the discovered etcd
                                configuration, and any problems. Reads /etc/default/etcd-agent.

@@ -39,7 +39,7 @@ final class DataCheck {
 
     private static final Logger log = LoggerFactory.getLogger(DataCheck.class);
 
-    private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct";
+    private static final String CHECK_PATH_REMEDY = "Check that the disk is mounted and that data-dir is correct.";
     private static final String MOVED_DATA_REMEDY =
             "Revert data-dir and wal-dir. To move the data instead, run etcd-agentctl stop, move it, and run etcd-agentctl start";
 
@@ -198,7 +198,7 @@ final class DataCheck {
         String checkPath = CHECK_PATH_REMEDY
                 + (nextStart.isComplete()
                         ? ""
-                        : " (if the data was moved: systemctl start " + ShellWords.quote(nextStart.unit()) + ")");
+                        : " If the data was moved, run: systemctl start " + ShellWords.quote(nextStart.unit()));
         if (isKnownMember(nextStart, cluster)) {
             return new PreflightFinding(Kind.NO_DATA, message, replaceSteps(checkPath, nextStart, cluster));
         }

@@ -164,7 +164,7 @@ class JoinPathSimulationTest {
         /** Checks the start inhibitor at every step of the installation, and cuts the power once it is complete. */
         private void cutPowerAfterInstallation() {
             scheduler.addInvariant(
-                    "the start is blocked from the removal until the new data is installed",
+                    "etcd cannot start between the removal and the installation of the new data",
                     () -> isMember(lastId) || host.unit().isStartBlocked() || hasNewData());
             assertTrue(fixture.awaitPhase(host, Phase.START));
             host.unit().setEnabled(true);
@@ -307,7 +307,7 @@ class JoinPathSimulationTest {
     }
 
     @Test
-    void randomFaults_preserveOrderAndJoin() {
+    void randomFaults_invariantsHoldAndHostJoins() {
         Scheduler.runMany(4, JoinPathSimulationTest::scenario);
     }
 
@@ -318,7 +318,7 @@ class JoinPathSimulationTest {
 
     @Test
     @Tag("long")
-    void agentCrashDuringBootstrap_preservesOrderAndJoins() {
+    void agentCrashDuringBootstrap_invariantsHoldAndHostJoins() {
         Scheduler.runMany(4, JoinPathSimulationTest::interruptedBootstrapScenario);
     }
 
