@@ -36,6 +36,9 @@ final class Program {
         // Traffic is too low to benefit from buffer pools.
         System.setProperty("io.netty.allocator.type", "unpooled");
         System.setProperty("io.grpc.netty.useCustomAllocator", "false");
+        // Without Unsafe, which Netty avoids on Java 25, only the garbage collector can free direct buffers. A snapshot
+        // download would accumulate 20 MiB of them.
+        System.setProperty("io.netty.noUnsafe", "false");
         Thread cleaner = new Thread(Program::releaseStartupPages, "page-cleaner");
         cleaner.setDaemon(true);
         cleaner.start();
