@@ -404,7 +404,9 @@ final class RolloutWorker {
         RolloutMemberState state = switch (operation.state()) {
             case RUNNING -> RolloutMemberState.RUNNING;
             case SUCCEEDED -> operation.skipped() ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
-            case REFUSED, CANCELED, FAILED -> RolloutMemberState.FAILED;
+            // A refusal has changed nothing. Pausing an unattended rollout for it would block all later rollouts.
+            case REFUSED -> rollout.isScheduled() ? RolloutMemberState.SKIPPED : RolloutMemberState.FAILED;
+            case CANCELED, FAILED -> RolloutMemberState.FAILED;
         };
         report(rollout, Rollout.withState(localMember, state, operation, time.timestamp()));
     }

@@ -24,7 +24,7 @@ class DefragmentWindowSimulationTest {
 
     /** Returns a cluster with the window configured on every agent and the given amount of history compacted. */
     private static RepairFixture cluster(Scheduler scheduler, long liveBytes, long historyBytes) throws Exception {
-        RepairFixture fixture = new RepairFixture(scheduler, 3);
+        RepairFixture fixture = new RepairFixture(scheduler, settings -> settings.withQuota(-1), 3);
         assertTrue(fixture.clients.writeLiveData(liveBytes).isPresent());
         fragment(fixture, historyBytes);
         fixture.hosts.forEach(host -> host.setDefragmentWindow(WINDOW));
@@ -111,6 +111,22 @@ class DefragmentWindowSimulationTest {
 
             assertEquals(List.of(RolloutState.SUCCEEDED), rollouts(fixture));
             assertNotEquals(0, fragmentedMembers(fixture));
+        });
+    }
+
+    @Test
+    void window_membersLackDiskSpace_skipsThemWithoutPausing() {
+        Scheduler.runMany(1, scheduler -> {
+            RepairFixture fixture = cluster(scheduler, MIB, 300 * MIB);
+            long freeBytes =
+                    fixture.hosts.get(0).disk().volume(SimulatedDisk.Area.DATA).getUsableSpace();
+            assertTrue(fixture.clients.writeLiveData(freeBytes + 1).isPresent());
+            fragment(fixture, 2 * freeBytes);
+
+            sleepUntilMinute(scheduler, 8);
+
+            assertEquals(List.of(RolloutState.SUCCEEDED), rollouts(fixture));
+            assertEquals(3, fragmentedMembers(fixture));
         });
     }
 
