@@ -2,8 +2,10 @@ package io.etcdagent.daemon.checks;
 
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 
 /**
  * The size and the compacted revision of the local database over the last day. The history is kept in memory, so it
@@ -69,7 +71,8 @@ public record DatabaseHistory(List<Sample> samples) {
      * growth.
      *
      * <p>The estimate splits the history into thirds, compares their peak sizes, and uses the smaller increase. It
-     * therefore ignores both a single bulk load and the rise and fall between regular compactions.
+     * therefore ignores both a single bulk load and the rise and fall between regular compactions. If only some
+     * of the thirds contain a compaction, their peaks are not comparable, and there is no estimate.
      */
     Optional<Duration> timeUntil(long bytes) {
         if (samples.isEmpty() || between(samples.get(0), latest()).compareTo(MIN_TREND_SPAN) < 0) {
@@ -77,9 +80,18 @@ public record DatabaseHistory(List<Sample> samples) {
         }
         Duration third = between(samples.get(0), latest()).dividedBy(3);
         long[] peaks = new long[3];
+        Set<Integer> compactedThirds = new HashSet<>();
+        long compactRevision = samples.get(0).compactRevision();
         for (Sample sample : samples) {
             int index = (int) Math.min(2, between(samples.get(0), sample).dividedBy(third));
             peaks[index] = Math.max(peaks[index], sample.usedBytes());
+            if (sample.compactRevision() != compactRevision) {
+                compactRevision = sample.compactRevision();
+                compactedThirds.add(index);
+            }
+        }
+        if (!compactedThirds.isEmpty() && compactedThirds.size() < peaks.length) {
+            return Optional.empty();
         }
         long increase = Math.min(peaks[1] - peaks[0], peaks[2] - peaks[1]);
         return increase <= 0
