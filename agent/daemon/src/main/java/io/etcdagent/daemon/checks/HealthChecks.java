@@ -261,8 +261,9 @@ public record HealthChecks(
                                 + describeEstimate(timeUntilQuota(node))
                         : compacted + ".",
                 seconds,
-                "Unless clients need older revisions, set --auto-compaction-retention=1h"
-                        + " (ETCD_AUTO_COMPACTION_RETENTION=1h) on all members, then run: etcd-agentctl rolling-restart");
+                "Unless clients need older revisions, set auto-compaction-mode to periodic and"
+                        + " auto-compaction-retention to 1h on all members (in etcd's config file if it has one, otherwise as"
+                        + " flags or ETCD_* variables), then run: etcd-agentctl rolling-restart");
     }
 
     private CheckView fragmentation() {

@@ -259,10 +259,18 @@ public record LocalMember(
                 .map(file -> new TlsFiles(file.value(), certificateFile, keyFile));
     }
 
-    /** Returns whether auto-compaction is enabled. A retention of zero, the default, disables it. */
+    /**
+     * Returns whether auto-compaction is effective. A retention of zero, the default, disables it. So does a duration
+     * in revision mode, because etcd reads its nanoseconds as a number of revisions.
+     */
     public boolean hasAutoCompaction() {
+        boolean revisionMode = settings.get("auto-compaction-mode")
+                .filter(mode -> mode.value().equals("revision"))
+                .isPresent();
         return settings.get("auto-compaction-retention")
-                .filter(retention -> retention.value().chars().anyMatch(digit -> digit >= '1' && digit <= '9'))
+                .map(SourcedValue::value)
+                .filter(retention -> retention.chars().anyMatch(digit -> digit >= '1' && digit <= '9'))
+                .filter(retention -> !revisionMode || retention.chars().allMatch(Character::isDigit))
                 .isPresent();
     }
 }

@@ -7,6 +7,8 @@ import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import java.util.function.LongUnaryOperator;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Evaluates the compaction and quota checks on typical histories of a database with a 2 GiB quota. */
 class DatabaseGrowthTest {
@@ -79,7 +81,7 @@ class DatabaseGrowthTest {
 
         // 2016 MiB remain, which takes 84 days. Sampling makes the estimate slightly imprecise.
         assertTrue(view.message().matches(".* reached in 8[2-6] d\\."), view::message);
-        assertTrue(String.valueOf(view.remedy()).contains("--auto-compaction-retention"), view::toString);
+        assertTrue(String.valueOf(view.remedy()).contains("auto-compaction-retention"), view::toString);
     }
 
     @Test
@@ -99,6 +101,22 @@ class DatabaseGrowthTest {
             LongUnaryOperator usedBytes = minute -> minute < loadMinute ? 20 * MIB : 1000 * MIB;
 
             assertEquals(CheckState.OK, state(Check.QUOTA_USAGE, 6, usedBytes, DatabaseGrowthTest::compactedHourly));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {6, 12, 24})
+    void quotaUsage_infrequentCompactions_isNotExtrapolated(int periodHours) {
+        long periodMinutes = periodHours * 60L;
+        for (int hours = periodHours; hours <= 60; hours++) {
+            assertEquals(
+                    CheckState.OK,
+                    state(
+                            Check.QUOTA_USAGE,
+                            hours,
+                            minute -> minute % periodMinutes * 1400 * MIB / periodMinutes,
+                            minute -> 1 + minute / periodMinutes),
+                    hours + " h");
         }
     }
 

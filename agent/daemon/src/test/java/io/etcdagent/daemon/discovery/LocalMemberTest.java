@@ -78,6 +78,20 @@ class LocalMemberTest {
         assertEquals(OptionalLong.of(2L << 30), member.quotaBytes());
     }
 
+    @ParameterizedTest
+    @CsvSource({
+        "periodic, 1h, true",
+        "periodic, 0, false",
+        "periodic, 0h, false",
+        "revision, 1000, true",
+        "revision, 1h, false"
+    })
+    void hasAutoCompaction_dependsOnModeAndRetention(String mode, String retention, boolean expected) {
+        set("ETCD_AUTO_COMPACTION_MODE=" + mode, "ETCD_AUTO_COMPACTION_RETENTION=" + retention);
+
+        assertEquals(expected, member().hasAutoCompaction());
+    }
+
     @Test
     void of_wrapper_marksDefaultsUncertain() {
         argv = List.of("/usr/bin/docker", "run", "etcd", "--name", "zeta");
