@@ -65,6 +65,7 @@ install_docs() {
     install_file 0644 "$work/changelog.gz" /usr/share/doc/etcd-agent/changelog.gz
     install_file 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
     install_file 0644 "$root/SECURITY.md" /usr/share/doc/etcd-agent/SECURITY.md
+    install_file 0644 "$root/packaging/docs/runbook.md" /usr/share/doc/etcd-agent/runbook.md
     install_file 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
     install_file 0644 "$sources/hooks.d/install-etcd-archive" /usr/share/doc/etcd-agent/examples/install-etcd-archive
     install_file 0644 "$sources/hooks.d/install-etcd-package" /usr/share/doc/etcd-agent/examples/install-etcd-package

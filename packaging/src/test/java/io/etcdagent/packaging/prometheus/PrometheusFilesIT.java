@@ -46,17 +46,11 @@ class PrometheusFilesIT {
     /** A file of rule tests takes about 15 seconds of CPU time. */
     private static final Duration PROMTOOL_TIMEOUT = Duration.ofMinutes(4);
 
+    private static final Path RUNBOOK = Path.of("docs/runbook.md");
     private static final String RUNBOOK_URL = "file:///usr/share/doc/etcd-agent/runbook.md#";
 
-    /** The headings of the runbook that alerts refer to. */
-    private static final List<String> RUNBOOK_SECTIONS = List.of(
-            "Check cluster health",
-            "Restart all members",
-            "Recover a member after a disk snapshot restore",
-            "Quorum lost",
-            "Database full",
-            "Renew certificates and rotate the CA",
-            "Set up backups");
+    /** Matches a section heading. A line with a single "#" is the title, or a comment in a code block. */
+    private static final Pattern RUNBOOK_HEADING = Pattern.compile("^#{2,} (.+)$", Pattern.MULTILINE);
 
     private static final Pattern RECORDED_METRIC = Pattern.compile("\\w+:\\w+");
     private static final Pattern ALERT_NAME = Pattern.compile("Etcd\\w+");
@@ -100,8 +94,10 @@ class PrometheusFilesIT {
 
     @Test
     void alerts_linkToRunbookSection() throws Exception {
-        List<String> urls = RUNBOOK_SECTIONS.stream()
-                .map(heading -> RUNBOOK_URL + heading.toLowerCase(Locale.ROOT).replace(' ', '-'))
+        List<String> urls = RUNBOOK_HEADING
+                .matcher(Files.readString(RUNBOOK))
+                .results()
+                .map(heading -> RUNBOOK_URL + anchor(heading.group(1)))
                 .toList();
         for (Map<String, Object> alert : alerts()) {
             String url = String.valueOf(asMap(alert.get("annotations")).get("runbook_url"));
@@ -212,6 +208,11 @@ class PrometheusFilesIT {
             }
         }
         assertTrue(occupiedCells.size() > 1000);
+    }
+
+    /** Returns the anchor that Markdown renderers generate for a heading. */
+    private static String anchor(String heading) {
+        return heading.toLowerCase(Locale.ROOT).replaceAll("[^a-z0-9 -]", "").replace(' ', '-');
     }
 
     /** Returns the labels of every exported series name, including the series of histograms. */
