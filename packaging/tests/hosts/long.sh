@@ -189,7 +189,7 @@ logged_out_of_memory() {
 scenario_agent_out_of_memory_during_restart() {
     local old_pid
     expected_down=(host1)
-    # Give malloc a reserve, so that the Java heap runs out first. Native code may crash without an OutOfMemoryError.
+    # Preallocate native memory, so that the Java heap is exhausted first. Native code may crash without an OutOfMemoryError.
     assert restart_agent_with host1 Environment=MALLOC_TOP_PAD_=67108864 && assert await_idle_cluster || return 1
     assert restart_until_breakpoint host1 hook || return 1
     old_pid=$(main_pid host1 etcd-agent)
@@ -431,8 +431,8 @@ loss_matches_reported_revision() {
     log "    up to revision $reported_revision: $(wc -l <"$hosts_work/expected") of $(wc -l <"$hosts_work/acknowledged") acknowledged writes"
 }
 
-# Enables etcd again and waits until the cluster is healthy. Discards the observer's report, which has the expected
-# outages and lost writes.
+# Enables etcd again and waits until the cluster is healthy. Discards the observer's report, because the outages
+# and lost writes that it lists are expected.
 restore_cluster_state() {
     local name
     for name in "${cluster_hosts[@]}"; do on_host "$name" systemctl enable -q etcd || return 1; done

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-/** How the members treat the clients on a host. Peer connections are not affected. */
+/** Whether the members accept client requests from a host. Peer connections are not affected. */
 enum ClientAccess {
     GRANTED,
     /** The members reject the client certificate with a TLS alert. */
