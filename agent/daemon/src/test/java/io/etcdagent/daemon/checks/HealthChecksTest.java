@@ -225,7 +225,7 @@ class HealthChecksTest {
     void views_staleOrMissingMeasurement_isUnknown(Check check) {
         CheckView stale = node().measuredAgo(Duration.ofMinutes(4)).view(check);
         assertEquals(UNKNOWN, stale.state(), stale::toString);
-        assertTrue(stale.message().contains("stuck for 4 min"), stale::message);
+        assertTrue(stale.message().contains("completed for 4 min"), stale::message);
 
         CheckView missing = node().neverMeasured().view(check);
         assertEquals(UNKNOWN, missing.state(), missing::toString);
