@@ -50,8 +50,14 @@ scenario_checks_run_as_etcd_user() {
     write_root_file /etc/etcd-private.env 0600 ETCD_FORCE_NEW_CLUSTER=true
     assert add_drop_in host1 etcd.service '[Service]' EnvironmentFile=/etc/etcd-private.env &&
         assert exits_with 3 as_root etcd-agent --check-start && assert output_contains ETCD_FORCE_NEW_CLUSTER &&
-        remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd
+        remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd || return 1
+
+    # etcd has been down until now, and the observer's client may take seconds to reconnect.
+    assert await 60 has_more_client_writes_than $(($(count_client_writes) + 20))
 }
+
+count_client_writes() { etcdctl_on host1 get --prefix /written/ --limit 1 -w fields | sed -n 's/^"Count" : //p'; }
+has_more_client_writes_than() { [ "$(count_client_writes)" -gt "$1" ]; }
 
 # A copy of perl stands in for an etcd binary that etcd's user has replaced.
 scenario_replaced_binary_cannot_reach_root() {
