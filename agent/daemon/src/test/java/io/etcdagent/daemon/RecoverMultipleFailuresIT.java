@@ -3,16 +3,18 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -25,6 +27,7 @@ import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -134,15 +137,25 @@ final class RecoverMultipleFailuresIT {
             assertEquals(
                     "stray-member",
                     strayAgent.client().diagnosis().findings().get(0).id());
-            assertThrows(
-                    AgentException.class,
-                    () -> strayAgent.submit(RECOVER),
+            assertTrue(
+                    awaitRefusal(strayAgent, RECOVER).stream().anyMatch(gate -> gate.is(GateId.DATA_UNUSABLE)),
                     "discarding its writes must require an override");
             OperationView recoverResult = strayAgent.awaitResult(
                     strayAgent.submit(RECOVER.withReason("stray").withOverrides(List.of("data-unusable"))));
 
             assertEquals(OperationState.SUCCEEDED, recoverResult.state(), recoverResult.message());
             awaitVoters(etcdctl, 3);
+        }
+    }
+
+    /** Returns the failed gates. If the admission check times out, the request is refused as an operation instead. */
+    private static List<GateView> awaitRefusal(TestAgent agent, OperationRequest request) throws AgentException {
+        try {
+            OperationView result = agent.awaitResult(agent.submit(request));
+            assertEquals(OperationState.REFUSED, result.state(), result.message());
+            return result.gates();
+        } catch (AgentProblemException e) {
+            return Objects.requireNonNull(e.problem().gates(), e.getMessage());
         }
     }
 
