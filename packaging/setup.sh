@@ -11,6 +11,7 @@ declare -A tool_packages=(
     [cc]="gcc libc6-dev" [ip]=iproute2 [debootstrap]=debootstrap [systemd-nspawn]=systemd-container
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [rsync]=rsync [jdk-25]=openjdk-25-jdk-headless
     [python3-venv]=python3-venv
+    [dpkg-deb]=dpkg [rpmbuild]=rpm
 )
 
 log() { printf '%s\n' "$*" >&2; }
@@ -43,6 +44,9 @@ is_debian_like() {
 
 # Succeeds if this machine can run the test hosts (systemd-nspawn containers), which requires root on Debian.
 can_create_hosts() { [ "$(id -u)" = 0 ] && [ "$(. /etc/os-release && printf '%s' "$ID")" = debian ]; }
+
+# pom_value ELEMENT: prints the content of the first such element in the top-level pom.xml.
+pom_value() { sed -n "/<$1>/ { s|.*<$1>\(.*\)</$1>.*|\1|p; q }" "$root/pom.xml"; }
 
 # --- Java ----------------------------------------------------------------------------------------
 
@@ -126,7 +130,7 @@ install_hint() {
     if is_debian_like; then
         printf 'install with: sudo apt-get install %s' "$1"
     elif has_command dnf; then
-        printf 'install with: sudo dnf install java-21-openjdk-devel maven openssl curl procps-ng util-linux python3'
+        printf 'install with: sudo dnf install java-21-openjdk-devel maven openssl curl procps-ng util-linux python3 dpkg rpm-build'
     else
         printf 'Install JDK 17 or later, Maven 3.8.6 or later and the equivalents of these Debian packages, then retry.'
     fi

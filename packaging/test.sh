@@ -87,13 +87,9 @@ job_build() {
 copy_build() { rm -rf "${out:?}/$1" && cp -a "$tree" "$out/$1"; }
 
 # Runs in parallel with the Java tests, because rebuilding the native binary takes minutes.
-job_packages() {
-    tree=$out/packages
-    maven package -Ppackages -DskipTests -Dmaven.compiler.useIncrementalCompilation=false -Denforcer.skip -Dspotless.check.skip \
-        -Dpackages.compression=none -Dpackages.rpm.skip
-}
+job_packages() { bash "$out/packages/packaging/package.sh" --uncompressed deb; }
 
-job_lint() { (cd "$tree" && shell_scripts | xargs shellcheck --external-sources && shellcheck --shell=sh packaging/packages/rpm/*) && maven spotless:check; }
+job_lint() { (cd "$tree" && shell_scripts | xargs shellcheck --external-sources && shellcheck --shell=sh packaging/packages/rpm/p*) && maven spotless:check; }
 
 # Prints the shell scripts below the current directory, including those without a file extension.
 shell_scripts() {
@@ -340,7 +336,7 @@ main() {
         --all) suite=all; shift ;;
     esac
     [ $# = 0 ] || { usage >&2; exit 2; }
-    require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck
+    require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck dpkg-deb
     [ "$suite" != all ] || require python3-venv
     ! can_create_hosts || require ip debootstrap systemd-nspawn rsync
     rm -rf "$out"

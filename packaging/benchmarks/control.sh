@@ -10,7 +10,7 @@ usage() {
     cat <<'END'
 usage: bash packaging/benchmarks/control.sh [--etcd DIR] [--requests N] [--rounds N]
 
-Starts three etcd members with TLS and one agent, using the binary built by 'mvn -Ppackages package', and measures:
+Starts three etcd members with TLS and one agent, using the binary built by packaging/package.sh, and measures:
   - p50 and p99 latency of 1000 (--requests) GET /v1/health requests on one connection, over the Unix socket and over
     mutual TLS;
   - requests per second with eight concurrent clients, with the agent pinned to one CPU;

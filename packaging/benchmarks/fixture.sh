@@ -8,7 +8,7 @@ setup_fixture() {
     local tree=$root/packaging/target/packages/tree/usr
     agent_program=$tree/sbin/etcd-agent
     ctl_program=$tree/bin/etcd-agentctl
-    [ -x "$agent_program" ] || die "no package in packaging/target; build it with: mvn -DskipTests -Ppackages package"
+    [ -x "$agent_program" ] || die "no package in packaging/target; build it with: bash packaging/package.sh deb"
     pids=()
     work=$(mktemp -d)
     trap teardown_fixture EXIT

@@ -14,7 +14,7 @@ Writes a million keys (--keys) with 100-byte values to one member. Measures the 
 values, using etcdctl, etcd-agentctl and curl on the agent's socket. Also measures the agent's memory growth and the
 duration of etcd-agentctl prefixes.
 Results are medians of three rounds (--rounds). Targets: at least as fast as etcdctl, and at most 8 MiB of growth.
-Uses the binary built by 'mvn -Ppackages package'.
+Uses the binary built by packaging/package.sh.
 
 Then adds 800,000 keys (--file-keys; 0 skips this part) with 1000-byte values, for a database of about 1 GB, stops the
 member, and compares etcd-agentctl db prefixes with reading the cached file once. Target: at most twice as long.

@@ -13,7 +13,7 @@ usage() {
     cat <<'END'
 usage: bash packaging/benchmarks/rollout.sh [--rounds N]
 
-Starts three hosts with a real systemd, etcd over TLS and the package built by 'mvn -Ppackages package'. Under write
+Starts three hosts with a real systemd, etcd over TLS and the package built by packaging/package.sh. Under write
 load, runs these variants in alternating order for seven rounds (--rounds):
   rollout   etcd-agentctl rolling-restart --settle 0
   idle      no restart, for the duration of the previous rollout

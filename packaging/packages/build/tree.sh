@@ -1,21 +1,25 @@
-#!/usr/bin/env bash
-# tree.sh VERSION TIME: creates the file tree shared by all packages, and a tar archive of it. Run by Maven after the
-# image is assembled.
-set -euo pipefail
-export LC_ALL=C TZ=UTC0
-umask 022
-# shellcheck source=packaging/setup.sh
-. "$(dirname "$0")/../../setup.sh"
+# shellcheck shell=bash
+# Creates the file tree that the .deb and the .rpm share. Sourced by package.sh.
+# shellcheck disable=SC2154 # variables are set by package.sh and setup.sh
 
-package_version=$1
-timestamp=$2
-packaging=$root/packaging
-sources=$packaging/packages
 units=$root/systemd/src/main/units
-target=$packaging/target
-work=$target/packages
-tree=$work/tree
-lib_dir=$tree/usr/lib/etcd-agent
+
+# Creates the tree, and sets $package, $tree and $lib_dir.
+create_tree() {
+    package=etcd-agent
+    tree=$work/tree
+    lib_dir=$tree/usr/lib/etcd-agent
+    rm -rf "$tree"
+    mkdir -p "$tree/usr/lib"
+    install_binary
+    install_units
+    install_docs
+    install_man_pages
+    install_monitoring
+    install_completion
+    find "$tree" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+    find "$tree" -type d -exec chmod 0755 {} +
+}
 
 # --- Binary --------------------------------------------------------------------------------------
 
@@ -27,7 +31,7 @@ install_binary() {
     mkdir -p "$tree/usr/bin" "$tree/usr/sbin"
     ln -s ../lib/etcd-agent/etcd-agent "$tree/usr/bin/etcd-agentctl"
     ln -s ../lib/etcd-agent/etcd-agent "$tree/usr/sbin/etcd-agent"
-    install_file 0755 "$packaging/src/image/bin/etcd-health.sh" /usr/bin/etcd-health.sh
+    install_file 0755 "$root/packaging/src/image/bin/etcd-health.sh" /usr/bin/etcd-health.sh
 }
 
 # --- Units, configuration and documentation ------------------------------------------------------
@@ -58,11 +62,7 @@ install_units() {
 }
 
 install_docs() {
-    install_file 0644 "$sources/lintian/etcd-agent" /usr/share/lintian/overrides/etcd-agent
-    install_file 0644 "$sources/doc/copyright" /usr/share/doc/etcd-agent/copyright
-    sed -e "s/@VERSION@/$package_version/" -e "s/@DATE@/$(date -u -R -d "$timestamp")/" "$sources/doc/changelog" |
-        gzip -9n >"$work/changelog.gz"
-    install_file 0644 "$work/changelog.gz" /usr/share/doc/etcd-agent/changelog.gz
+    install_file 0644 "$sources/doc/copyright" "/usr/share/doc/$package/copyright"
     install_file 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
     install_file 0644 "$root/SECURITY.md" /usr/share/doc/etcd-agent/SECURITY.md
     install_file 0644 "$root/packaging/docs/runbook.md" /usr/share/doc/etcd-agent/runbook.md
@@ -137,43 +137,3 @@ print_metrics() {
 escape_mdoc() {
     sed -e 's/\\/\\e/g' -e 's/[^ ]*[-_][^ ]*/\\%&/g' -e 's/-/\\-/g' -e "s/'/\\\\(aq/g" -e 's/\(^\| \)[.]/\1\\\&./g'
 }
-
-# --- Debian control files --------------------------------------------------------------------------
-
-install_control() {
-    rm -rf "$work/deb"
-    mkdir -p "$work/deb"
-    cp "$sources"/deb/* "$work/deb"
-    sed -i -e "s/@VERSION@/$package_version/" -e "s/@LIBRARIES@/$(print_dependencies)/" "$work/deb/control"
-}
-
-# Prints the package dependencies of the native code, derived from its linked library names and symbol versions.
-print_dependencies() {
-    local glibc
-    glibc=$(grep -aoh 'GLIBC_2[.][0-9]*' "$lib_dir"/etcd-agent "$lib_dir"/*.so | sort -Vu | tail -n 1)
-    printf 'libc6 (>= %s)' "${glibc#GLIBC_}"
-    ! links_against libz.so.1 || printf ', zlib1g'
-    ! links_against libstdc++.so.6 || printf ', libstdc++6'
-}
-
-links_against() { grep -aqF "$1" "$lib_dir"/etcd-agent "$lib_dir"/*.so; }
-
-# -------------------------------------------------------------------------------------------------
-
-main() {
-    rm -rf "$tree"
-    mkdir -p "$tree/usr/lib"
-    install_binary
-    install_units
-    install_docs
-    install_man_pages
-    install_monitoring
-    install_completion
-    install_control
-    find "$tree" -exec touch -h -d "$timestamp" {} +
-    find "$tree" -type d -exec chmod 0755 {} +
-    tar --sort=name --format=gnu --owner=0 --group=0 --numeric-owner --mtime="$timestamp" -C "$tree" -cf "$work/tree.tar" ./etc ./usr
-    log "package tree: $(du -sm "$tree" | cut -f1) MB"
-}
-
-main

@@ -12,7 +12,7 @@ usage: bash packaging/tests/hosts/cases.sh [CASE…]
 
 Reproduces problems reported by etcd operators, each on a fresh host with a real systemd, and checks how the package
 responds. Problems that need no host are covered by the Java tests. Prints a table of checks and results, and exits with
-0 if all passed. Requires root on Debian and the package built by 'mvn -Ppackages package'. Takes about 6 minutes.
+0 if all passed. Requires root on Debian and the package built by packaging/package.sh. Takes about 6 minutes.
 
   --list   only print the names of the cases
 END_OF_USAGE

@@ -9,7 +9,7 @@ usage() {
     cat <<'END'
 usage: bash packaging/tests/hosts/soak.sh [--minutes N] [--faults]
 
-Starts three hosts with a real systemd, etcd over TLS and the package built by 'mvn -Ppackages package'. For N minutes
+Starts three hosts with a real systemd, etcd over TLS and the package built by packaging/package.sh. For N minutes
 (120 by default), runs a rolling restart under load every minute, and prints each agent's memory, file descriptors and
 threads every five minutes.
 

@@ -11,7 +11,7 @@ usage() {
 usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N]
                                           [--all | --suite NAME | SCENARIO…]
 
-Boots hosts with a real systemd and one etcd member each, installs the package built by 'mvn -Ppackages package', and
+Boots hosts with a real systemd and one etcd member each, installs the package built by packaging/package.sh, and
 runs scenarios in sequence under continuous write load. Requires root on Debian. Each run uses its own containers and
 network namespaces and cleans up after itself, so runs can be concurrent.
 

@@ -1,0 +1,113 @@
+#!/usr/bin/env bash
+# Builds the .deb and .rpm packages. See --help.
+set -euo pipefail
+export LC_ALL=C TZ=UTC0
+umask 022
+# shellcheck source=packaging/setup.sh
+. "$(dirname "$0")/setup.sh"
+# shellcheck source=packaging/packages/build/tree.sh
+. "$root/packaging/packages/build/tree.sh"
+
+usage() {
+    cat <<'END'
+usage: bash packaging/package.sh [--uncompressed] [deb] [rpm]
+
+Builds the project if necessary, and then the packages in these formats, by default in both. The packages are written to
+packaging/target. A .deb requires dpkg-deb, and an .rpm requires rpmbuild. The first build of the native binary takes
+several minutes; see packaging/packages/native/README.md.
+
+  --uncompressed   do not compress the packages, which saves time in tests
+END
+}
+
+sources=$root/packaging/packages
+target=$root/packaging/target
+work=$target/packages
+version=$(pom_value version)
+# In both formats, a version with a tilde sorts before the release.
+package_version=${version/-/\~}
+# dpkg-deb and rpmbuild use this variable instead of the current time, which makes the packages reproducible.
+SOURCE_DATE_EPOCH=$(date -d "$(pom_value project.build.outputTimestamp)" +%s)
+export SOURCE_DATE_EPOCH
+
+# Prints the oldest version of glibc that has all symbols of the native code.
+glibc_version() { grep -aoh 'GLIBC_2[.][0-9]*' "$lib_dir"/etcd-agent "$lib_dir"/*.so | sort -Vu | tail -n 1 | cut -d _ -f 2; }
+
+links_against() { grep -aqF "$1" "$lib_dir"/etcd-agent "$lib_dir"/*.so; }
+
+# --- Debian ----------------------------------------------------------------------------------------
+
+build_deb() {
+    local staging=$work/deb architecture=amd64 script
+    rm -rf "$staging" "$target/$package"_*.deb
+    cp -al "$tree" "$staging"
+    install -D -m 0644 "$sources/lintian/$package" "$staging/usr/share/lintian/overrides/$package"
+    print_deb_changelog | gzip -9n >"$staging/usr/share/doc/$package/changelog.gz"
+    mkdir "$staging/DEBIAN"
+    for script in postinst prerm postrm; do install -m 0755 "$sources/deb/$script" "$staging/DEBIAN"; done
+    (cd "$staging" && find etc -type f -printf '/%p\n' | sort) >"$staging/DEBIAN/conffiles"
+    (cd "$staging" && find usr -type f -print0 | sort -z | xargs -0 md5sum) >"$staging/DEBIAN/md5sums"
+    sed -e "s/@PACKAGE@/$package/" -e "s/@VERSION@/$package_version/" -e "s/@ARCHITECTURE@/$architecture/" \
+        -e "s/@SIZE@/$(installed_kib)/" -e "s/@RUNTIME@/$(deb_runtime_dependencies)/" "$sources/deb/control" >"$staging/DEBIAN/control"
+    find "$staging" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+    dpkg-deb --root-owner-group "-Z$deb_compression" --build "$staging" "$target/${package}_${version}_$architecture.deb" >/dev/null
+    log "Built $target/${package}_${version}_$architecture.deb"
+}
+
+print_deb_changelog() {
+    sed -e "s/@PACKAGE@/$package/" -e "s/@VERSION@/$package_version/" -e "s/@DATE@/$(date -R -d "@$SOURCE_DATE_EPOCH")/" "$sources/deb/changelog"
+}
+
+# Unlike the output of du, the result does not depend on the file system.
+installed_kib() { find "$tree" -printf '%y %s\n' | awk '{ total += $1 == "f" ? int(($2 + 1023) / 1024) : 1 } END { print total }'; }
+
+deb_runtime_dependencies() {
+    printf 'libc6 (>= %s)' "$(glibc_version)"
+    ! links_against libz.so.1 || printf ', zlib1g'
+    ! links_against libstdc++.so.6 || printf ', libstdc++6'
+}
+
+# --- RPM -------------------------------------------------------------------------------------------
+
+build_rpm() {
+    local architecture=x86_64 file
+    file=$package-$version.$architecture.rpm
+    rm -rf "$work/rpm" "$target/$package"-[0-9]*.rpm
+    rpmbuild -bb --quiet --target "$architecture-linux" --define "_topdir $work/rpm" --define "_sourcedir $sources/rpm" \
+        --define "_rpmdir $target" --define "_rpmfilename $file" --define "_binary_payload $rpm_compression" \
+        --define "tree $tree" --define "package_name $package" --define "package_version $package_version" \
+        --define "changelog_date $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" \
+        --define "runtime_dependencies $(rpm_runtime_dependencies)" "$sources/rpm/etcd-agent.spec"
+    log "Built $target/$file"
+}
+
+rpm_runtime_dependencies() {
+    local library
+    printf 'libc.so.6(GLIBC_%s)(64bit)' "$(glibc_version)"
+    for library in libz.so.1 libstdc++.so.6; do
+        ! links_against "$library" || printf ', %s()(64bit)' "$library"
+    done
+}
+
+# ---------------------------------------------------------------------------------------------------
+
+main() {
+    local formats=() argument format deb_compression=xz rpm_compression=w6.xzdio
+    for argument; do
+        case $argument in
+            --help | -h) usage; exit 0 ;;
+            --uncompressed) deb_compression=none rpm_compression=w0.gzdio ;;
+            deb | rpm) formats+=("$argument") ;;
+            *) usage >&2; exit 2 ;;
+        esac
+    done
+    [ "${#formats[@]}" -gt 0 ] || formats=(deb rpm)
+    require mvn flock
+    [[ ${formats[*]} != *deb* ]] || require dpkg-deb
+    [[ ${formats[*]} != *rpm* ]] || require rpmbuild
+    build_image
+    create_tree
+    for format in "${formats[@]}"; do "build_$format"; done
+}
+
+main "$@"

@@ -1,0 +1,63 @@
+# Packages a finished file tree. packaging/package.sh creates the tree and defines the macros that are not defined here.
+
+# The files are packaged as they are, with the modes that they have in the tree.
+%global __os_install_post %{nil}
+%global debug_package %{nil}
+%global _build_id_links none
+# These settings make the package reproducible.
+%global _buildhost localhost
+%global clamp_mtime_to_source_date_epoch 1
+%global use_source_date_epoch_as_buildtime 1
+
+Name:           %{package_name}
+Version:        %{package_version}
+Release:        1
+Summary:        Keeps etcd members healthy and restarts them one at a time
+License:        Apache-2.0 AND GPL-2.0-only WITH Classpath-exception-2.0 AND BSD-3-Clause AND MIT
+Group:          System Environment/Daemons
+Packager:       The etcd-agent developers
+# The bundled libraries are private, so they must not satisfy the dependencies of other packages.
+AutoReqProv:    no
+Requires:       %{runtime_dependencies}
+Requires:       systemd >= 246
+Recommends:     polkit
+
+%description
+A small daemon that runs next to each etcd member on systemd hosts. It monitors
+the health of its member and of the cluster, and takes a member down only when
+the cluster can spare it: one at a time, under a lock in etcd. Installing,
+upgrading or removing this package never stops etcd.
+
+%install
+mkdir -p %{buildroot}
+cp -a %{tree}/. %{buildroot}
+install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{buildroot}/usr/share/doc/%{name}/copyright
+rm %{buildroot}/usr/share/doc/%{name}/copyright
+
+%post -f %{_sourcedir}/post
+
+%preun -f %{_sourcedir}/preun
+
+%postun -f %{_sourcedir}/postun
+
+%files
+%config(noreplace) /etc/default/etcd-agent
+%dir /etc/etcd-agent
+%dir /etc/etcd-agent/*.d
+%config(noreplace) /etc/etcd-agent/*.d/*
+/usr/bin/*
+/usr/sbin/*
+/usr/lib/etcd-agent
+/usr/lib/systemd/system/*
+/usr/lib/systemd/system-preset/*
+/usr/lib/sysusers.d/*
+/usr/lib/tmpfiles.d/*
+/usr/share/bash-completion/completions/*
+/usr/share/etcd-agent
+%doc /usr/share/doc/etcd-agent
+%doc /usr/share/man/man?/*
+%license /usr/share/licenses/%{name}
+
+%changelog
+* %{changelog_date} The etcd-agent developers - %{version}-%{release}
+- See /usr/share/doc/etcd-agent/README.md.
