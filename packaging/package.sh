@@ -10,12 +10,16 @@ umask 022
 
 usage() {
     cat <<'END'
-usage: bash packaging/package.sh [--uncompressed] [deb] [rpm]
+usage: bash packaging/package.sh [--uncompressed] [native] [jvm] [deb] [rpm]
 
-Builds the project if necessary, and then the packages in these formats, by default in both. The packages are written to
-packaging/target. A .deb requires dpkg-deb, and an .rpm requires rpmbuild. The first build of the native binary takes
-several minutes; see packaging/packages/native/README.md.
+Builds the project if necessary, and writes the packages to packaging/target. Without a runtime or a format, all runtimes
+or formats are built.
 
+  native           etcd-agent, with a native binary for x86-64. The first build takes several minutes and requires a
+                   JDK 25; see packaging/packages/native/README.md
+  jvm              etcd-agent-jvm, which runs on the host's Java 17 or later, on x86-64 and arm64
+  deb              a .deb, which requires dpkg-deb
+  rpm              an .rpm, which requires rpmbuild
   --uncompressed   do not compress the packages, which saves time in tests
 END
 }
@@ -39,16 +43,18 @@ links_against() { grep -aqF "$1" "$lib_dir"/etcd-agent "$lib_dir"/*.so; }
 
 build_deb() {
     local staging=$work/deb architecture=amd64 script
+    [ "$runtime" = native ] || architecture=all
     rm -rf "$staging" "$target/$package"_*.deb
     cp -al "$tree" "$staging"
     install -D -m 0644 "$sources/lintian/$package" "$staging/usr/share/lintian/overrides/$package"
+    install -D -m 0644 "$sources/doc/copyright" "$staging/usr/share/doc/$package/copyright"
     print_deb_changelog | gzip -9n >"$staging/usr/share/doc/$package/changelog.gz"
     mkdir "$staging/DEBIAN"
     for script in postinst prerm postrm; do install -m 0755 "$sources/deb/$script" "$staging/DEBIAN"; done
     (cd "$staging" && find etc -type f -printf '/%p\n' | sort) >"$staging/DEBIAN/conffiles"
     (cd "$staging" && find usr -type f -print0 | sort -z | xargs -0 md5sum) >"$staging/DEBIAN/md5sums"
-    sed -e "s/@PACKAGE@/$package/" -e "s/@VERSION@/$package_version/" -e "s/@ARCHITECTURE@/$architecture/" \
-        -e "s/@SIZE@/$(installed_kib)/" -e "s/@RUNTIME@/$(deb_runtime_dependencies)/" "$sources/deb/control" >"$staging/DEBIAN/control"
+    sed -e "s/@VERSION@/$package_version/" -e "s/@SIZE@/$(installed_kib)/" -e "s/@LIBRARIES@/$(deb_libraries)/" \
+        "$sources/deb/control.$runtime" >"$staging/DEBIAN/control"
     find "$staging" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
     dpkg-deb --root-owner-group "-Z$deb_compression" --build "$staging" "$target/${package}_${version}_$architecture.deb" >/dev/null
     log "Built $target/${package}_${version}_$architecture.deb"
@@ -61,7 +67,7 @@ print_deb_changelog() {
 # Unlike the output of du, the result does not depend on the file system.
 installed_kib() { find "$tree" -printf '%y %s\n' | awk '{ total += $1 == "f" ? int(($2 + 1023) / 1024) : 1 } END { print total }'; }
 
-deb_runtime_dependencies() {
+deb_libraries() {
     printf 'libc6 (>= %s)' "$(glibc_version)"
     ! links_against libz.so.1 || printf ', zlib1g'
     ! links_against libstdc++.so.6 || printf ', libstdc++6'
@@ -71,17 +77,18 @@ deb_runtime_dependencies() {
 
 build_rpm() {
     local architecture=x86_64 file
+    [ "$runtime" = native ] || architecture=noarch
     file=$package-$version.$architecture.rpm
     rm -rf "$work/rpm" "$target/$package"-[0-9]*.rpm
     rpmbuild -bb --quiet --target "$architecture-linux" --define "_topdir $work/rpm" --define "_sourcedir $sources/rpm" \
         --define "_rpmdir $target" --define "_rpmfilename $file" --define "_binary_payload $rpm_compression" \
-        --define "tree $tree" --define "package_name $package" --define "package_version $package_version" \
+        --define "tree $tree" --define "runtime $runtime" --define "package_version $package_version" \
         --define "changelog_date $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" \
-        --define "runtime_dependencies $(rpm_runtime_dependencies)" "$sources/rpm/etcd-agent.spec"
+        --define "libraries $(rpm_libraries)" "$sources/rpm/etcd-agent.spec"
     log "Built $target/$file"
 }
 
-rpm_runtime_dependencies() {
+rpm_libraries() {
     local library
     printf 'libc.so.6(GLIBC_%s)(64bit)' "$(glibc_version)"
     for library in libz.so.1 libstdc++.so.6; do
@@ -92,22 +99,26 @@ rpm_runtime_dependencies() {
 # ---------------------------------------------------------------------------------------------------
 
 main() {
-    local formats=() argument format deb_compression=xz rpm_compression=w6.xzdio
+    local runtimes=() formats=() argument runtime format deb_compression=xz rpm_compression=w6.xzdio
     for argument; do
         case $argument in
             --help | -h) usage; exit 0 ;;
             --uncompressed) deb_compression=none rpm_compression=w0.gzdio ;;
+            native | jvm) runtimes+=("$argument") ;;
             deb | rpm) formats+=("$argument") ;;
             *) usage >&2; exit 2 ;;
         esac
     done
+    [ "${#runtimes[@]}" -gt 0 ] || runtimes=(jvm native)
     [ "${#formats[@]}" -gt 0 ] || formats=(deb rpm)
-    require mvn flock
+    require mvn flock unzip
     [[ ${formats[*]} != *deb* ]] || require dpkg-deb
     [[ ${formats[*]} != *rpm* ]] || require rpmbuild
     build_image
-    create_tree
-    for format in "${formats[@]}"; do "build_$format"; done
+    for runtime in "${runtimes[@]}"; do
+        create_tree "$runtime"
+        for format in "${formats[@]}"; do "build_$format"; done
+    done
 }
 
 main "$@"

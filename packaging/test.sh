@@ -87,7 +87,7 @@ job_build() {
 copy_build() { rm -rf "${out:?}/$1" && cp -a "$tree" "$out/$1"; }
 
 # Runs in parallel with the Java tests, because rebuilding the native binary takes minutes.
-job_packages() { bash "$out/packages/packaging/package.sh" --uncompressed deb; }
+job_packages() { bash "$out/packages/packaging/package.sh" --uncompressed native deb; }
 
 job_lint() { (cd "$tree" && shell_scripts | xargs shellcheck --external-sources && shellcheck --shell=sh packaging/packages/rpm/p*) && maven spotless:check; }
 

@@ -26,7 +26,7 @@ case ${1:-} in
     *) usage >&2; exit 2 ;;
 esac
 require mvn
-bash "$root/packaging/package.sh" deb
+bash "$root/packaging/package.sh" native deb
 bash "$here/inspect.sh"
 bash "$here/control.sh"
 if can_create_hosts; then

@@ -5,10 +5,10 @@
 
 # Locates the native binary and creates $work. On exit, kills the processes in $pids and deletes the directory.
 setup_fixture() {
-    local tree=$root/packaging/target/packages/tree/usr
+    local tree=$root/packaging/target/packages/native/usr
     agent_program=$tree/sbin/etcd-agent
     ctl_program=$tree/bin/etcd-agentctl
-    [ -x "$agent_program" ] || die "no package in packaging/target; build it with: bash packaging/package.sh deb"
+    [ -x "$agent_program" ] || die "no package in packaging/target; build it with: bash packaging/package.sh native deb"
     pids=()
     work=$(mktemp -d)
     trap teardown_fixture EXIT

@@ -4,14 +4,16 @@
 
 units=$root/systemd/src/main/units
 
-# Creates the tree, and sets $package, $tree and $lib_dir.
+# create_tree native|jvm: creates the tree for that runtime, and sets $package, $tree and $lib_dir.
 create_tree() {
     package=etcd-agent
-    tree=$work/tree
+    [ "$1" = native ] || package=etcd-agent-jvm
+    tree=$work/$1
     lib_dir=$tree/usr/lib/etcd-agent
     rm -rf "$tree"
     mkdir -p "$tree/usr/lib"
-    install_binary
+    "install_$1_program"
+    install_commands
     install_units
     install_docs
     install_man_pages
@@ -21,13 +23,31 @@ create_tree() {
     find "$tree" -type d -exec chmod 0755 {} +
 }
 
-# --- Binary --------------------------------------------------------------------------------------
+# --- Program -------------------------------------------------------------------------------------
 
-# The agent and etcd-agentctl are symlinks to one binary, whose shared libraries are next to it.
-install_binary() {
+# The binary's shared libraries are next to it.
+install_native_program() {
     bash "$sources/native/build.sh" "$target/image/lib" "$lib_dir"
     chmod 0755 "$lib_dir" "$lib_dir/etcd-agent"
     chmod 0644 "$lib_dir"/*.so
+}
+
+# A launcher script takes the place of the binary. Netty's libraries for all architectures are next to it.
+install_jvm_program() {
+    local jar
+    install_file 0755 "$sources/jvm/etcd-agent" /usr/lib/etcd-agent/etcd-agent
+    install_file 0644 "$sources/jvm/05-jvm.conf" /usr/lib/systemd/system/etcd-agent.service.d/05-jvm.conf
+    for jar in "$target"/image/lib/*.jar; do
+        case $jar in
+            */netty-transport-native-epoll-*) unzip -q -j "$jar" 'META-INF/native/*.so' -d "$lib_dir" ;;
+            *) install_file 0644 "$jar" "/usr/share/etcd-agent/lib/${jar##*/}" ;;
+        esac
+    done
+    chmod 0644 "$lib_dir"/*.so
+}
+
+# The agent and etcd-agentctl are symlinks to one program.
+install_commands() {
     mkdir -p "$tree/usr/bin" "$tree/usr/sbin"
     ln -s ../lib/etcd-agent/etcd-agent "$tree/usr/bin/etcd-agentctl"
     ln -s ../lib/etcd-agent/etcd-agent "$tree/usr/sbin/etcd-agent"
@@ -62,7 +82,6 @@ install_units() {
 }
 
 install_docs() {
-    install_file 0644 "$sources/doc/copyright" "/usr/share/doc/$package/copyright"
     install_file 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
     install_file 0644 "$root/SECURITY.md" /usr/share/doc/etcd-agent/SECURITY.md
     install_file 0644 "$root/packaging/docs/runbook.md" /usr/share/doc/etcd-agent/runbook.md
@@ -86,7 +105,7 @@ install_completion() {
     "$tree/usr/bin/etcd-agentctl" completion | sed 1d >"$file"
 }
 
-# Most of the man pages' content is generated from the binary, so that it cannot go out of date.
+# Most of the man pages' content is generated from the program, so that it cannot go out of date.
 install_man_pages() {
     print_commands | install_man_page etcd-agentctl.1
     print_settings | install_man_page etcd-agent.8

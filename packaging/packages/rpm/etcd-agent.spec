@@ -8,8 +8,18 @@
 %global _buildhost localhost
 %global clamp_mtime_to_source_date_epoch 1
 %global use_source_date_epoch_as_buildtime 1
+# The JVM package is noarch, but contains Netty's native library for each supported architecture.
+%global _binaries_in_noarch_packages_terminate_build 0
 
-Name:           %{package_name}
+%if "%{runtime}" == "native"
+Name:           etcd-agent
+%global other_package etcd-agent-jvm
+Requires:       %{libraries}
+%else
+Name:           etcd-agent-jvm
+%global other_package etcd-agent
+Requires:       (java-17-headless or java-21-headless or java-25-headless or java-headless >= 1:17)
+%endif
 Version:        %{package_version}
 Release:        1
 Summary:        Keeps etcd members healthy and restarts them one at a time
@@ -18,9 +28,9 @@ Group:          System Environment/Daemons
 Packager:       The etcd-agent developers
 # The bundled libraries are private, so they must not satisfy the dependencies of other packages.
 AutoReqProv:    no
-Requires:       %{runtime_dependencies}
 Requires:       systemd >= 246
 Recommends:     polkit
+Conflicts:      %{other_package}
 
 %description
 A small daemon that runs next to each etcd member on systemd hosts. It monitors
@@ -31,14 +41,16 @@ upgrading or removing this package never stops etcd.
 %install
 mkdir -p %{buildroot}
 cp -a %{tree}/. %{buildroot}
-install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{buildroot}/usr/share/doc/%{name}/copyright
-rm %{buildroot}/usr/share/doc/%{name}/copyright
+install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../doc/copyright
 
 %post -f %{_sourcedir}/post
 
 %preun -f %{_sourcedir}/preun
+# If the other package replaces this one, it has already been installed. Treat that as an upgrade.
+[ ! -d /usr/share/licenses/%{other_package} ] || set -- 1
 
 %postun -f %{_sourcedir}/postun
+[ ! -d /usr/share/licenses/%{other_package} ] || set -- 1
 
 %files
 %config(noreplace) /etc/default/etcd-agent

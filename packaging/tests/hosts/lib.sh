@@ -48,7 +48,7 @@ setup_environment() {
     [ "$(id -u)" = 0 ] || die "root is required for containers and network namespaces"
     require mvn openssl ps flock setsid cc curl python3 ip debootstrap systemd-nspawn
     agent_package=$(find "$root/packaging/target" -maxdepth 1 -name 'etcd-agent_*.deb' | head -n 1)
-    [ -n "$agent_package" ] || die "no package in packaging/target; build it with: bash packaging/package.sh deb"
+    [ -n "$agent_package" ] || die "no package in packaging/target; build it with: bash packaging/package.sh native deb"
     client_etcdctl=$(etcd_directory 3.5 || etcd_directory 3.4)/etcdctl
     [ "$1" = 3.4 ] || etcd_binaries=$(etcd_directory "$1") || die "etcd $1 is not available on this machine"
     hosts_setup
