@@ -4,6 +4,9 @@
 
 units=$root/systemd/src/main/units
 
+# These files are all installed in one directory.
+documents=(README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md)
+
 # create_tree native|jvm: creates the tree for that runtime, and sets $package, $tree and $lib_dir.
 create_tree() {
     package=etcd-agent
@@ -82,13 +85,38 @@ install_units() {
 }
 
 install_docs() {
-    install_file 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
-    install_file 0644 "$root/SECURITY.md" /usr/share/doc/etcd-agent/SECURITY.md
-    install_file 0644 "$root/packaging/docs/runbook.md" /usr/share/doc/etcd-agent/runbook.md
+    local document
+    mkdir -p "$tree/usr/share/doc/etcd-agent"
+    for document in "${documents[@]}"; do
+        print_document "$document" >"$tree/usr/share/doc/etcd-agent/${document##*/}"
+    done
     install_file 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
     install_file 0644 "$sources/hooks.d/install-etcd-archive" /usr/share/doc/etcd-agent/examples/install-etcd-archive
     install_file 0644 "$sources/hooks.d/install-etcd-package" /usr/share/doc/etcd-agent/examples/install-etcd-package
     install_file 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
+}
+
+# print_document FILE: prints a Markdown file with links that work in the package. A link to a file that is not
+# installed is replaced with its text. Fails if a link is broken in the source tree.
+print_document() {
+    local text link label destination file anchor
+    text=$(cat "$root/$1")
+    while read -r link; do
+        label=${link%%](*}
+        label=${label#[}
+        destination=${link#*](}
+        destination=${destination%)}
+        file=${destination%%#*}
+        anchor=${destination#"$file"}
+        [[ -n $file && $file != *:* ]] || continue
+        file=$(realpath -e --relative-to="$root" "$root/$(dirname "$1")/$file") || die "$1 has a broken link: $link"
+        if [[ " ${documents[*]} " = *" $file "* ]]; then
+            text=${text//"$link"/"[$label](${file##*/}$anchor)"}
+        else
+            text=${text//"$link"/"$label"}
+        fi
+    done < <(grep -o '\[[^][]*\]([^()]*)' "$root/$1")
+    printf '%s\n' "$text"
 }
 
 # Files for the Prometheus and Grafana servers.

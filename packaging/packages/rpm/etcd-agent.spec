@@ -72,4 +72,4 @@ install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../d
 
 %changelog
 * %{changelog_date} The etcd-agent developers - %{version}-%{release}
-- See /usr/share/doc/etcd-agent/README.md.
+- See /usr/share/doc/etcd-agent/CHANGELOG.md.
