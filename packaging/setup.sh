@@ -78,6 +78,11 @@ choose_jdk() {
     export JAVA_HOME=${preferred#* }
 }
 
+# Prints the runtime of the package to test: "native" if this machine can build the native binary, or else "jvm".
+package_runtime() {
+    if [ "$(uname -m)" = x86_64 ] && [[ $'\n'$(list_jdks) = *$'\n25 '* ]]; then echo native; else echo jvm; fi
+}
+
 # Prints the options that suppress the Netty and protobuf warnings on JDK 24 and later.
 java_options() {
     if [ "$(jdk_major "$JAVA_HOME")" -ge 24 ]; then

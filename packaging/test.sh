@@ -13,13 +13,13 @@ usage: bash packaging/test.sh [--all]
 
 Installs missing tools, builds everything, and runs the tests in parallel jobs: the Java tests with a real etcd 3.5,
 and the package on hosts with a real systemd, with etcd 3.4 and 3.5. Takes about 12 minutes on two CPUs, and longer if
-the native binary has to be rebuilt.
+the native binary has to be rebuilt. Without a JDK 25 for the native binary, the hosts get the package etcd-agent-jvm.
 
   --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
                unit layout, the guard, power cuts, membership changes, upgrades, a large database and privilege
                boundaries; regression tests for issues reported by operators; concurrent and interrupted quickstarts.
-               Takes more than an hour.
+               Takes more than an hour, and requires a JDK 25.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. All jobs except "tests",
                "all-tests" and "lint" use the output of the jobs "build" and "packages", so rerun those first
                after a change. Arguments select part of a job, for example:
@@ -42,9 +42,9 @@ exit_skipped=77
 # MINUTES is the timeout: 1.5 times the typical duration, plus time for downloads or compilation on the first run. A
 # job in the lane "any" runs in the first lane that reaches it, and the lane "last" starts after all others have finished.
 # "root" means root on Debian, which is required for test hosts. All jobs wait for the build, so only essential work runs
-# in parallel with it.
+# in parallel with it. Host tests get twice the time with the JVM package, because each command starts a JVM.
 all_jobs() {
-    cat <<'END'
+    awk -v runtime="$(package_runtime)" 'runtime == "jvm" && $5 ~ /root/ { $4 *= 2 } { print }' <<'END'
 always  java   build           12  -
 always  hosts  fetch           15  -
 short   java   tests           22  build,fetch
@@ -66,6 +66,7 @@ all     any    membership-3.4  13  root,packages,fetch
 all     any    membership-3.7  13  root,packages,fetch
 all     any    upgrade         30  root,packages,fetch
 all     any    regressions     12  root,packages,fetch
+all     any    jvm             25  root,packages,fetch
 all     any    five-hosts      13  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
 all     any    etcd-3.7        11  root,packages,fetch
@@ -81,13 +82,19 @@ END
 # The jobs that run in parallel with the Java tests use a copy, because those tests write to the original.
 job_build() {
     maven package -T 2 -DskipTests -Dspotless.check.skip && touch "$tree/packaging/target/built" && copy_build packages || return 1
-    ! grep -q ' tests-etcd-3.4 ' "$out/jobs" || copy_build source-3.4
+    ! is_scheduled tests-etcd-3.4 || copy_build source-3.4
 }
+
+is_scheduled() { grep -qF " $1 " "$out/jobs"; }
 
 copy_build() { rm -rf "${out:?}/$1" && cp -a "$tree" "$out/$1"; }
 
 # Runs in parallel with the Java tests, because rebuilding the native binary takes minutes.
-job_packages() { bash "$out/packages/packaging/package.sh" --uncompressed native deb; }
+job_packages() {
+    local packages=("$(package_runtime)" deb)
+    ! is_scheduled jvm || packages=(native jvm deb)
+    bash "$out/packages/packaging/package.sh" --uncompressed "${packages[@]}"
+}
 
 job_lint() { (cd "$tree" && shell_scripts | xargs shellcheck --external-sources && shellcheck --shell=sh packaging/packages/rpm/p*) && maven spotless:check; }
 
@@ -103,7 +110,7 @@ job_fetch() {
     can_create_hosts || return 0
     # shellcheck source=packaging/tests/hosts/base.sh
     . "$root/packaging/tests/hosts/base.sh"
-    base_directory
+    if [ "$(package_runtime)" = native ]; then base_directory; else base_directory "$java_package"; fi
 }
 
 job_tests() { run_tests 3.5 "$@"; }
@@ -149,6 +156,7 @@ job_debian() { run_host_tests --etcd 3.4 "$@"; }
 # One scenario needs etcd 3.6. Build it in advance, because the build would exceed the scenario's timeout.
 job_all-debian() { etcd_directory 3.6; run_host_tests --all --etcd 3.4 "$@"; }
 job_kubespray() { run_host_tests --etcd 3.5 --layout kubespray "$@"; }
+job_jvm() { run_host_tests --etcd 3.4 --runtime jvm "$@"; }
 job_five-hosts() {
     run_host_tests_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
 }
@@ -281,8 +289,14 @@ print_report() {
         esac
     done <"$out/jobs"
     for name in "${failed[@]}"; do print_failure "$name"; done
+    print_runtime_notice
     printf '\n%s passed, %s failed\n' "$passed" "${#failed[@]}"
     [ "${#failed[@]}" = 0 ]
+}
+
+print_runtime_notice() {
+    [ "$(package_runtime)" = native ] ||
+        printf '\nThe native binary requires x86-64 and a JDK 25, so this run uses the package etcd-agent-jvm instead.\n'
 }
 
 # Prints the number of tests that Maven ran, or the last log line of other jobs.
@@ -318,6 +332,14 @@ copy_source() {
     tar -C "$root" --exclude=target --exclude=./.git -cf - . | tar -C "$tree" -xf -
 }
 
+# Installs a JDK 25 if that is possible. Debian 12, for example, has no such package.
+install_native_jdk() {
+    if [ "$(package_runtime)" = jvm ] && [ "$(uname -m)" = x86_64 ] && can_create_hosts &&
+        apt-cache show "${tool_packages[jdk-25]}" >/dev/null 2>&1; then
+        require jdk-25
+    fi
+}
+
 main() {
     local lane suite=short job
     lanes=()
@@ -339,6 +361,9 @@ main() {
     require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck dpkg-deb
     [ "$suite" != all ] || require python3-venv
     ! can_create_hosts || require ip debootstrap systemd-nspawn rsync
+    install_native_jdk
+    [ "$suite" = short ] || [ "$(package_runtime)" = native ] || die "--all tests the native binary, which requires x86-64 and a JDK 25"
+    print_runtime_notice
     rm -rf "$out"
     mkdir -p "$tree" || die "cannot write to $out"
     copy_source

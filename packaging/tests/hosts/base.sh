@@ -1,20 +1,28 @@
 # shellcheck shell=bash
 # The base image of the test hosts: Debian 12 with systemd, polkit and Debian's etcd packages. It is built once and
 # cached. Sourced after setup.sh.
-# shellcheck disable=SC2154 # setup.sh sets $cache
+# shellcheck disable=SC2034,SC2154 # variables are shared with the other libraries
 
 # Increment this when the code below changes, to invalidate cached images.
 base_version=3
 
 base_packages=systemd,systemd-sysv,dbus,iproute2,etcd-server,etcd-client,ca-certificates,procps,libpam-systemd
 
-# base_directory: prints the directory of the base image, building it if necessary.
+# Only hosts with etcd-agent-jvm get this package, so that the others prove that the native binary needs no Java.
+java_package=default-jre-headless
+
+# base_directory [PACKAGE…]: prints the directory of the base image with these additional packages, building it if
+# necessary.
+# shellcheck disable=SC2120 # other scripts pass packages
 base_directory() {
-    local directory=$cache/hosts/bookworm-$base_version
+    local base=$cache/hosts/bookworm-$base_version directory package
+    directory=$base
+    for package; do directory+=+$package; done
     mkdir -p "$cache/hosts"
-    (
+    # An existing image is complete, so there is no need to wait while another one is being built.
+    [ -d "$directory" ] || (
         flock 9
-        [ -d "$directory" ] || build_base "$directory"
+        { [ -d "$base" ] || build_base "$base"; } && { [ -d "$directory" ] || extend_base "$base" "$directory" "$@"; }
     ) 9>"$cache/hosts/lock" >&2 || return 1
     printf '%s\n' "$directory"
 }
@@ -42,13 +50,28 @@ build_base() (
     mv -T "$work/root" "$1"
 )
 
-# Runs a command in the base image. policy-rc.d keeps package scripts from starting services on the build machine.
+# extend_base BASE DIRECTORY PACKAGE…: creates a copy of the base image with additional packages.
+extend_base() (
+    local work
+    work=$(mktemp -d "$cache/hosts/build.XXXXXX")
+    trap 'rm -rf --one-file-system "$work"' EXIT
+    log "Building an image of the test hosts with ${*:3}"
+    cp -a "$1" "$work/root" || return 1
+    { run_in_base "$work/root" apt-get update -qq && run_in_base "$work/root" apt-get install -y -qq --no-install-recommends "${@:3}"; } \
+        >"$work/log" 2>&1 || { tail -n 20 "$work/log" >&2; return 1; }
+    run_in_base "$work/root" apt-get clean
+    mv -T "$work/root" "$2"
+)
+
+# Runs a command in the base image. policy-rc.d keeps package scripts from starting services on the build machine. The
+# scripts of Java's package need /proc.
 run_in_base() {
     local base=$1
     shift
     printf '#!/bin/sh\nexit 101\n' >"$base/usr/sbin/policy-rc.d"
     chmod +x "$base/usr/sbin/policy-rc.d"
-    DEBIAN_FRONTEND=noninteractive LC_ALL=C chroot "$base" "$@"
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    DEBIAN_FRONTEND=noninteractive LC_ALL=C unshare --mount sh -c 'mount -t proc proc "$1/proc" && exec chroot "$@"' sh "$base" "$@"
     local status=$?
     rm -f "$base/usr/sbin/policy-rc.d"
     return "$status"

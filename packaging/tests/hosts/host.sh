@@ -13,7 +13,7 @@ hosts_setup() {
     trap 'exit 143' TERM HUP
     # Use tmpfs, because overlayfs does not work on every root file system, and because fsync is fast on tmpfs.
     mount -t tmpfs -o mode=0755 etcd-agent-hosts "$hosts_work" || die "cannot mount a tmpfs: root is required"
-    hosts_base=$(base_directory) || die "cannot build the base image"
+    hosts_base=$(base_directory "${host_packages[@]}") || die "cannot build the base image"
     ip netns add "$bridge_netns"
     ip -n "$bridge_netns" link set lo up
     # Without its own MAC address, the bridge would inherit a port's, which changes when that host is destroyed.

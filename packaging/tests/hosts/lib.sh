@@ -34,6 +34,20 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=packaging/tests/hosts/upgrade.sh
 . "$lib_directory/upgrade.sh"
 
+# The runtime of the package under test, and the packages that the hosts get in addition to the base image. Both can be
+# changed before the hosts are set up.
+agent_runtime=$(package_runtime)
+host_packages=()
+
+# package_name RUNTIME
+package_name() { if [ "$1" = native ]; then echo etcd-agent; else echo etcd-agent-jvm; fi; }
+
+# find_package RUNTIME FORMAT: prints the path of a package that packaging/package.sh has built.
+find_package() {
+    compgen -G "$root/packaging/target/$(package_name "$1")[-_][0-9]*.$2" | head -n 1 | grep '' ||
+        fail "the package is not in packaging/target; build it with: bash packaging/package.sh $1 $2"
+}
+
 # setup_cluster VERSION LAYOUT COUNT: starts the hosts with etcd but without the agent. Exits on failure. Sets
 # variables that the scenarios use.
 setup_cluster() {
@@ -47,8 +61,8 @@ setup_environment() {
     etcd_binaries=packaged
     [ "$(id -u)" = 0 ] || die "root is required for containers and network namespaces"
     require mvn openssl ps flock setsid cc curl python3 ip debootstrap systemd-nspawn
-    agent_package=$(find "$root/packaging/target" -maxdepth 1 -name 'etcd-agent_*.deb' | head -n 1)
-    [ -n "$agent_package" ] || die "no package in packaging/target; build it with: bash packaging/package.sh native deb"
+    agent_package=$(find_package "$agent_runtime" deb) || exit 1
+    [ "$agent_runtime" = native ] || host_packages+=("$java_package")
     client_etcdctl=$(etcd_directory 3.5 || etcd_directory 3.4)/etcdctl
     [ "$1" = 3.4 ] || etcd_binaries=$(etcd_directory "$1") || die "etcd $1 is not available on this machine"
     hosts_setup

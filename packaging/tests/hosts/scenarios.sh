@@ -15,12 +15,14 @@ scenario_install() {
 }
 
 scenario_least_privilege() {
-    local user exposure unit forbidden
+    local user exposure unit forbidden max_tenths=14
     exposure=$(on_host host1 systemd-analyze security etcd-agent.service --no-pager | sed -n 's/.*Overall exposure level[^:]*: \([0-9.]*\).*/\1/p')
     log "    exposure $exposure"
-    # If etcd runs as root, so does the agent, which adds 0.8 to the exposure score.
-    awk -v e="$exposure" -v max="$([ "$cluster_layout" = debian ] && printf 1.4 || printf 2.2)" \
-        'BEGIN { exit !(e != "" && e <= max) }' || fail "exposure $exposure" || return 1
+    # If etcd runs as root, so does the agent, which adds 0.8 to the exposure score. The JVM needs executable memory, which
+    # adds 0.1.
+    [ "$cluster_layout" = debian ] || max_tenths=$((max_tenths + 8))
+    [ "$agent_runtime" = native ] || max_tenths=$((max_tenths + 1))
+    [ "${exposure/./}" -le "$max_tenths" ] || fail "exposure $exposure" || return 1
     user=$(on_host host1 systemctl show -P User etcd-agent)
     [ "$user" = "$(on_host host1 systemctl show -P User etcd)" ] || fail "the agent runs as $user" || return 1
     assert agent_can_write /var/lib/etcd || return 1
@@ -184,14 +186,14 @@ scenario_removal_and_purge_leave_etcd_running() {
 remove_agent() {
     # dpkg does not remove the operator's hooks and cluster key.
     rm -f "$(host_root "$1")"/etc/etcd-agent/{hooks.d/breakpoint,cluster.key}
-    assert on_host "$1" dpkg --remove etcd-agent >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
+    assert on_host "$1" dpkg --remove "$(package_name "$agent_runtime")" >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
     on_host "$1" test -d /var/lib/etcd-agent || fail "removing the package deleted the state directory"
 }
 
 purge_agent() {
     local leftovers backup=/var/lib/etcd-agent/backups/etcd-20261123T030000Z-r41.db.gz
     assert on_host "$1" install -D /dev/null "$backup" || return 1
-    assert on_host "$1" dpkg --purge etcd-agent >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
+    assert on_host "$1" dpkg --purge "$(package_name "$agent_runtime")" >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
     # Other scenarios may have left backups and snapshots, too.
     assert on_host "$1" test -e "$backup" &&
         assert on_host "$1" find /var/lib/etcd-agent \( -name '*.db*' -o -type d -empty \) -delete || return 1

@@ -8,7 +8,7 @@ here=$(dirname "$0")
 
 usage() {
     cat <<'END_OF_USAGE'
-usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N]
+usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N] [--runtime native|jvm]
                                           [--all | --suite NAME | SCENARIO…]
 
 Boots hosts with a real systemd and one etcd member each, installs the package built by packaging/package.sh, and
@@ -25,6 +25,7 @@ layout-dependent scenarios, even with --all (about 3 minutes). The installation 
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
   --hosts N        number of hosts, from 3 to 5, or 1 for the suites membership and security; the default is 3
+  --runtime NAME   install etcd-agent (native) or etcd-agent-jvm (jvm); the default is native if a JDK 25 is installed
   --limit MINUTES  timeout of the whole run; scenarios not run by then fail; the default is 40
   --list           only print the names of the scenarios
 
@@ -132,21 +133,29 @@ main() {
             --help | -h) usage; exit 0 ;;
             --list) all_scenarios; exit 0 ;;
             --all) all=yes; shift ;;
-            --etcd | --layout | --hosts | --limit | --suite)
+            --etcd | --layout | --hosts | --limit | --suite | --runtime)
                 [ $# -ge 2 ] || die "$1 needs a value"
-                case $1 in --etcd) version=$2 ;; --layout) layout=$2 ;; --hosts) count=$2 ;; --limit) limit=$2 ;; --suite) suite=$2 ;; esac
+                case $1 in
+                    --etcd) version=$2 ;;
+                    --layout) layout=$2 ;;
+                    --hosts) count=$2 ;;
+                    --limit) limit=$2 ;;
+                    --suite) suite=$2 ;;
+                    --runtime) agent_runtime=$2 ;;
+                esac
                 shift 2
                 ;;
             -*) usage >&2; exit 2 ;;
             *) declare -F "scenario_$1" >/dev/null || die "unknown scenario $1; see --list"; names+=("$1"); shift ;;
         esac
     done
-    [[ $count = [13-5] && $layout = @(debian|kubespray) && $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade) ]] || { usage >&2; exit 2; }
+    [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) &&
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     setup_cluster "$version" "$layout" "$count"
     start_observer || die "cannot start the workload"
-    log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - start_time)) s"
+    log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - start_time)) s; testing ${agent_package##*/}"
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     for name in "${selected[@]}"; do
         run_scenario "$name" || [ "$name" = "${selected[-1]}" ] || [ "$(remaining_seconds)" -le 0 ] || run_with_timeout "$(remaining_seconds 300)" recreate_hosts ||
