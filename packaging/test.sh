@@ -18,7 +18,8 @@ the native binary has to be rebuilt. Without a JDK 25 for the native binary, the
   --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
                unit layout, the guard, power cuts, membership changes, upgrades, a large database and privilege
-               boundaries; regression tests for issues reported by operators; concurrent and interrupted quickstarts.
+               boundaries; regression tests for issues reported by operators; concurrent and interrupted quickstarts;
+               the JVM package and the .rpm files.
                Takes more than an hour, and requires a JDK 25.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. All jobs except "tests",
                "all-tests" and "lint" use the output of the jobs "build" and "packages", so rerun those first
@@ -67,6 +68,7 @@ all     any    membership-3.7  13  root,packages,fetch
 all     any    upgrade         30  root,packages,fetch
 all     any    regressions     12  root,packages,fetch
 all     any    jvm             25  root,packages,fetch
+all     any    package-hosts   15  root,packages,fetch
 all     any    five-hosts      13  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
 all     any    etcd-3.7        11  root,packages,fetch
@@ -92,7 +94,7 @@ copy_build() { rm -rf "${out:?}/$1" && cp -a "$tree" "$out/$1"; }
 # Runs in parallel with the Java tests, because rebuilding the native binary takes minutes.
 job_packages() {
     local packages=("$(package_runtime)" deb)
-    ! is_scheduled jvm || packages=(native jvm deb)
+    ! is_scheduled jvm || packages=(native jvm deb rpm)
     bash "$out/packages/packaging/package.sh" --uncompressed "${packages[@]}"
 }
 
@@ -157,6 +159,7 @@ job_debian() { run_host_tests --etcd 3.4 "$@"; }
 job_all-debian() { etcd_directory 3.6; run_host_tests --all --etcd 3.4 "$@"; }
 job_kubespray() { run_host_tests --etcd 3.5 --layout kubespray "$@"; }
 job_jvm() { run_host_tests --etcd 3.4 --runtime jvm "$@"; }
+job_package-hosts() { run_host_tests --etcd 3.4 --suite packages "$@"; }
 job_five-hosts() {
     run_host_tests_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
 }
@@ -361,6 +364,7 @@ main() {
     require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck dpkg-deb
     [ "$suite" != all ] || require python3-venv
     ! can_create_hosts || require ip debootstrap systemd-nspawn rsync
+    [ "$suite" = short ] || require rpmbuild
     install_native_jdk
     [ "$suite" = short ] || [ "$(package_runtime)" = native ] || die "--all tests the native binary, which requires x86-64 and a JDK 25"
     print_runtime_notice

@@ -8,8 +8,11 @@ base_version=3
 
 base_packages=systemd,systemd-sysv,dbus,iproute2,etcd-server,etcd-client,ca-certificates,procps,libpam-systemd
 
-# Only hosts with etcd-agent-jvm get this package, so that the others prove that the native binary needs no Java.
+# This is not in the base image, so that the tests prove that the native binary needs no Java.
 java_package=default-jre-headless
+
+# The tools that some long scenarios need. They share one image, so that it is built only once.
+tool_image_packages=("$java_package" rpm)
 
 # base_directory [PACKAGE…]: prints the directory of the base image with these additional packages, building it if
 # necessary.

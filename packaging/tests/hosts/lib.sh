@@ -33,6 +33,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/guard.sh"
 # shellcheck source=packaging/tests/hosts/upgrade.sh
 . "$lib_directory/upgrade.sh"
+# shellcheck source=packaging/tests/hosts/packages.sh
+. "$lib_directory/packages.sh"
 
 # The runtime of the package under test, and the packages that the hosts get in addition to the base image. Both can be
 # changed before the hosts are set up.

@@ -19,8 +19,8 @@ By default, runs the short scenarios in scenarios.sh (about 5 minutes). With the
 layout-dependent scenarios, even with --all (about 3 minutes). The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
-  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade or
-                   large_database; needs the Debian layout
+  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
+                   large_database or packages; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
@@ -36,6 +36,8 @@ END_OF_USAGE
 
 scenarios_in() { sed -n 's/^scenario_\([a-z0-9_]*\)() {$/\1/p' "$here/$1"; }
 
+scenarios_needing_tools() { scenarios_in packages.sh; }
+
 # The last scenario removes the agents.
 all_scenarios() {
     scenarios_in scenarios.sh | head -n -1
@@ -46,6 +48,7 @@ all_scenarios() {
     scenarios_in large_database.sh
     scenarios_in guard.sh
     scenarios_in membership.sh
+    scenarios_needing_tools
     scenarios_in upgrade.sh
     scenarios_in scenarios.sh | tail -n 1
 }
@@ -150,13 +153,14 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray) && $agent_runtime = @(native|jvm) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|packages) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
+    mapfile -t selected < <(selected_scenarios "$layout" "$version")
+    ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
     setup_cluster "$version" "$layout" "$count"
     start_observer || die "cannot start the workload"
     log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - start_time)) s; testing ${agent_package##*/}"
-    mapfile -t selected < <(selected_scenarios "$layout" "$version")
     for name in "${selected[@]}"; do
         run_scenario "$name" || [ "$name" = "${selected[-1]}" ] || [ "$(remaining_seconds)" -le 0 ] || run_with_timeout "$(remaining_seconds 300)" recreate_hosts ||
             { log "cannot recreate the hosts"; deadline=$SECONDS; }

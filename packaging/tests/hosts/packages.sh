@@ -1,0 +1,87 @@
+# shellcheck shell=bash
+# Host scenarios for the .rpm files, and for switching between etcd-agent and etcd-agent-jvm. Sourced after scenarios.sh,
+# whose conventions apply. They need all four packages.
+#
+# The hosts run Debian, whose rpm has an empty database. The dependencies of the .rpm files are therefore not tested.
+# shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
+
+scenario_rpm_lifecycle() {
+    local deb_modes
+    assert switch_deb host2 native && deb_modes=$(program_modes host2) && assert replace_deb_with_rpm &&
+        assert exits_with 0 on_host host2 rpm --verify --nodeps etcd-agent || return 1
+    [ "$(program_modes host2)" = "$deb_modes" ] || fail "the file modes differ: $(diff <(echo "$deb_modes") <(program_modes host2))" || return 1
+    assert on_host host2 systemctl -q is-enabled etcd-agent && assert await_idle_cluster &&
+        assert exits_with 0 on_host host2 etcd-health.sh && assert output_contains 'cluster is healthy' &&
+        assert verify_report && assert exits_with 0 ctl host2 rolling-restart -y --settle 0 &&
+        assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
+
+    # An upgrade restarts the agent and keeps its settings.
+    echo ETCD_AGENT_LOG_LEVEL=debug >>"$(host_root host2)/etc/default/etcd-agent"
+    assert restarts_agent host2 install_rpm host2 native --reinstall &&
+        assert on_host host2 grep -qx ETCD_AGENT_LOG_LEVEL=debug /etc/default/etcd-agent && assert await_idle_cluster || return 1
+
+    assert restarts_agent host2 swap_rpm && assert agent_runs_on host2 jvm &&
+        assert on_host host2 systemctl -q is-enabled etcd-agent && assert await_idle_cluster && assert verify_report || return 1
+
+    # Removing the package starts an etcd that the agent has stopped.
+    expected_down=(host2)
+    assert restart_until_breakpoint host2 hook && assert exits_with 0 on_host host2 rpm --erase etcd-agent-jvm &&
+        assert await 60 member_is_healthy host2 && assert clear_breakpoint host2 &&
+        assert exits_with 0 on_host host2 find /usr /etc/systemd /etc/polkit-1 -name '*etcd-agent*' && assert test -z "$output" || return 1
+    assert install_agent host2 && wait_for_background
+}
+
+# The packages share their state, so purging the replaced one must not affect the other.
+scenario_switch_between_debs() {
+    local runtime replaced
+    assert switch_deb host3 native && assert enable_guard host3 && assert on_host host3 touch /var/lib/etcd-agent/marker || return 1
+    for runtime in jvm native; do
+        [ "$runtime" = jvm ] && replaced=etcd-agent || replaced=etcd-agent-jvm
+        assert switch_deb host3 "$runtime" && assert exits_with 0 on_host host3 dpkg --purge "$replaced" &&
+            assert agent_runs_on host3 "$runtime" && assert exits_with 0 ctl host3 status && assert await 30 guard_is_active host3 &&
+            assert on_host host3 test -e /var/lib/etcd-agent/marker -a -e /etc/default/etcd-agent || return 1
+        assert on_host host3 systemctl -q is-enabled etcd-agent && assert on_host host3 systemctl -q is-enabled etcd-agent-guard || return 1
+    done
+    assert on_host host3 rm /var/lib/etcd-agent/marker && assert on_host host3 systemctl disable --now -q etcd-agent-guard &&
+        assert switch_deb host3 "$agent_runtime"
+}
+
+# switch_deb HOST RUNTIME
+switch_deb() {
+    local agent_package
+    agent_package=$(find_package "$2" deb) && install_agent "$1" && await_idle_cluster
+}
+
+# install_rpm HOST RUNTIME OPTION…
+install_rpm() {
+    local file
+    file=$(find_package "$2" rpm) && cp "$file" "$(host_root "$1")/root/etcd-agent.rpm" &&
+        exits_with 0 on_host "$1" rpm --nodeps "${@:3}" /root/etcd-agent.rpm
+}
+
+replace_deb_with_rpm() {
+    exits_with 0 on_host host2 dpkg --purge etcd-agent && install_rpm host2 native --install && await 60 agent_responds host2
+}
+
+# Like 'dnf swap', installs the new package before it removes the old one.
+swap_rpm() { install_rpm host2 jvm --install --replacefiles && exits_with 0 on_host host2 rpm --erase etcd-agent; }
+
+# Prints the modes of the programs, units and hooks.
+program_modes() {
+    on_host "$1" sh -c 'find /usr/bin/etcd-agentctl /usr/bin/etcd-health.sh /usr/sbin/etcd-agent /usr/lib/etcd-agent \
+        /usr/lib/systemd/system/etcd-agent* /etc/etcd-agent/backup.d -printf "%p %M %u\n" | sort'
+}
+
+# agent_runs_on HOST RUNTIME
+agent_runs_on() {
+    local expected=etcd-agent
+    [ "$2" = native ] || expected=java
+    [[ $(on_host "$1" readlink "/proc/$(main_pid "$1" etcd-agent)/exe") = */"$expected" ]]
+}
+
+# restarts_agent HOST COMMAND…: runs the command, and fails unless the agent was restarted.
+restarts_agent() {
+    local pid
+    pid=$(main_pid "$1" etcd-agent)
+    "${@:2}" && await 60 agent_was_restarted "$1" "$pid"
+}
