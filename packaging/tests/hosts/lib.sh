@@ -35,6 +35,10 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/upgrade.sh"
 # shellcheck source=packaging/tests/hosts/packages.sh
 . "$lib_directory/packages.sh"
+# shellcheck source=packaging/tests/hosts/admin.sh
+. "$lib_directory/admin.sh"
+# shellcheck source=packaging/tests/hosts/ansible.sh
+. "$lib_directory/ansible.sh"
 
 # The runtime of the package under test, and the packages that the hosts get in addition to the base image. Both can be
 # changed before the hosts are set up.

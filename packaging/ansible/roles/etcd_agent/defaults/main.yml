@@ -1,0 +1,25 @@
+# Required. The path of a .deb or an .rpm of etcd-agent or etcd-agent-jvm on the control node. To upgrade the agent,
+# change it to a package with a newer version.
+etcd_agent_package: ""
+
+# The contents of /etc/default/etcd-agent; see etcd-agent(8). A normal host needs no settings. A list is joined with
+# commas. For example:
+#   ETCD_AGENT_BACKUP_INTERVAL: 6h
+#   ETCD_AGENT_REMOTE_OBSERVE: ["cn:prometheus", "cn:dashboard"]
+etcd_agent_settings: {}
+
+# Whether to enable the guard, which makes 'systemctl restart etcd', package upgrades and reboots take one member down
+# at a time.
+etcd_agent_guard: false
+
+# The secret that authenticates rollouts with a hook or a reboot. It must be the same on all hosts and have at least 32
+# characters. Create one with 'openssl rand -base64 32', and keep it in Ansible Vault.
+etcd_agent_cluster_key: ""
+
+# The paths of restart hooks and backup hooks on the control node. Each is installed under its file name.
+etcd_agent_restart_hooks: []
+etcd_agent_backup_hooks: []
+
+# The paths of certificates and keys on the control node. Each is installed under its file name in /etc/etcd-agent/tls,
+# where only etcd's user can read it. Refer to them in settings such as ETCD_AGENT_LISTEN_CERT.
+etcd_agent_tls_files: []

@@ -1,0 +1,38 @@
+- name: Create the directory for the package
+  ansible.builtin.file:
+    path: "{{ etcd_agent_package_copy | dirname }}"
+    state: directory
+    owner: root
+    mode: "0755"
+
+- name: Copy the package
+  ansible.builtin.copy:
+    src: "{{ etcd_agent_package }}"
+    dest: "{{ etcd_agent_package_copy }}"
+    owner: root
+    mode: "0644"
+  register: etcd_agent_copy
+
+# In check mode, a new package has not been copied, so the package manager cannot read it.
+- name: Run the package manager
+  when: not (ansible_check_mode and etcd_agent_copy is changed)
+  block:
+    - name: Install the .deb
+      ansible.builtin.apt:
+        deb: "{{ etcd_agent_package_copy }}"
+        update_cache: "{{ etcd_agent_copy is changed }}"
+      when: etcd_agent_package.endswith('.deb')
+
+    # The packages are not signed.
+    - name: Install the .rpm
+      ansible.builtin.dnf:
+        name: "{{ etcd_agent_package_copy }}"
+        disable_gpg_check: true
+      when: etcd_agent_package.endswith('.rpm')
+
+# In check mode on a new host, the tasks that need the package's programs and units are skipped.
+- name: Check whether the agent is installed
+  ansible.builtin.stat:
+    path: /usr/lib/etcd-agent/etcd-agent
+    get_checksum: false
+  register: etcd_agent_program

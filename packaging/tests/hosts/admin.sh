@@ -1,0 +1,22 @@
+# shellcheck shell=bash
+# An administrator's host, which runs no etcd and has SSH access to the members. Sourced after agents.sh.
+# shellcheck disable=SC2154 # variables are set by the other libraries
+
+admin_host=host8
+
+on_admin() { on_host "$admin_host" "$@" </dev/null; }
+
+# Boots a new admin host. The members know it by the name "admin", and accept its SSH key for root.
+create_admin_host() {
+    local name
+    [ ! -e "$hosts_work/$admin_host" ] || host_destroy "$admin_host"
+    host_create "$admin_host" "${admin_host#host}" && host_boot "$admin_host" &&
+        on_admin ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519 || return 1
+    for name in "${cluster_hosts[@]}" "$admin_host"; do
+        echo "$(host_address "$admin_host") admin" >>"$(host_root "$name")/etc/hosts"
+        # A container is not allowed to set the login UID.
+        sed -i /pam_loginuid/d "$(host_root "$name")/etc/pam.d/sshd"
+        install -D -m 0600 "$(host_root "$admin_host")/root/.ssh/id_ed25519.pub" "$(host_root "$name")/root/.ssh/authorized_keys" || return 1
+    done
+    on_admin sh -c 'ssh-keyscan -T 60 "$@" >/root/.ssh/known_hosts' sh "${cluster_hosts[@]}" 2>/dev/null
+}

@@ -1,0 +1,74 @@
+# shellcheck shell=bash
+# A host scenario that runs the example play of the Ansible role over SSH. Sourced after scenarios.sh, whose conventions
+# apply.
+# shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
+
+scenario_ansible_role() {
+    local pid
+    assert create_admin_host && assert for_each_host prepare_for_ansible && assert install_example_play || return 1
+
+    assert play_changes 3 --check --diff && assert on_host host1 test ! -e /usr/lib/etcd-agent -a ! -e /etc/default/etcd-agent || return 1
+    assert play_changes 3 && assert await_idle_cluster && assert for_each_host guard_is_active &&
+        assert exits_with 0 on_host host2 etcd-agent --check-config && assert output_contains 6h || return 1
+    pid=$(main_pid host1 etcd-agent)
+    assert play_changes 0 && assert play_changes 0 --check || return 1
+
+    assert write_all_variables && assert play_changes 3 --check -e @variables.yml && assert on_host host1 test ! -e /srv/backups &&
+        assert [ "$(main_pid host1 etcd-agent)" = "$pid" ] || return 1
+    assert play_changes 3 -e @variables.yml && assert agent_was_restarted host1 "$pid" && assert await_idle_cluster &&
+        assert play_changes 0 -e @variables.yml && assert exits_with 3 guard_is_active host1 || return 1
+    assert exits_with 0 ctl host1 backup now && assert output_contains /srv/backups/ &&
+        assert await 60 on_host_quietly host1 test -e /run/hook-ran &&
+        assert exits_with 0 ctl host1 rolling-restart --hook mark --dry-run &&
+        assert exits_with 0 run_on_bridge curl -sSf --max-time 60 --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" \
+            --key "$ca_directory/client-key.pem" "https://$(host_address host2):2390/v1/health" || return 1
+
+    # The play stops at the first host if the agent does not start.
+    pid=$(main_pid host2 etcd-agent)
+    assert exits_with 2 run_example_play -e '{"etcd_agent_settings": {"ETCD_AGENT_NO_SUCH_SETTING": 1}}' &&
+        assert [ "$(main_pid host2 etcd-agent)" = "$pid" ] && assert play_changes 3
+}
+
+# The hosts cannot reach a mirror, so apt must not have any sources to update.
+prepare_for_ansible() {
+    : >"$(host_root "$1")/etc/apt/sources.list"
+    exits_with 0 on_host "$1" dpkg --purge "$(package_name "$agent_runtime")"
+}
+
+play_directory() { printf '%s\n' "$(host_root "$admin_host")/root/ansible"; }
+
+install_example_play() {
+    cp -r "$root/packaging/ansible" "$(play_directory)" && cp "$agent_package" "$(play_directory)" &&
+        sed -i 's/^etcd-/host/' "$(play_directory)/inventory.ini"
+}
+
+# Sets every variable of the role, other than the package.
+write_all_variables() {
+    cp "$ca_directory"/{ca,member-host?,member-host?-key}.pem "$(play_directory)" || return 1
+    printf '#!/bin/sh\ntouch /run/hook-ran\n' >"$(play_directory)/mark"
+    cat >"$(play_directory)/variables.yml" <<'END'
+etcd_agent_guard: false
+etcd_agent_cluster_key: the-cluster-key-of-the-test-hosts
+etcd_agent_restart_hooks: [mark]
+etcd_agent_backup_hooks: [mark]
+etcd_agent_tls_files: [ca.pem, "member-{{ inventory_hostname }}.pem", "member-{{ inventory_hostname }}-key.pem"]
+etcd_agent_settings:
+  ETCD_AGENT_BACKUP_DIR: /srv/backups
+  ETCD_AGENT_HOOK_TIMEOUT: 900
+  ETCD_AGENT_WARN_FSYNC_LATENCY: off
+  ETCD_AGENT_LISTEN: 0.0.0.0:2390
+  ETCD_AGENT_LISTEN_CACERT: /etc/etcd-agent/tls/ca.pem
+  ETCD_AGENT_LISTEN_CERT: /etc/etcd-agent/tls/member-{{ inventory_hostname }}.pem
+  ETCD_AGENT_LISTEN_KEY: /etc/etcd-agent/tls/member-{{ inventory_hostname }}-key.pem
+  ETCD_AGENT_REMOTE_OBSERVE: ["cn:another client", "cn:client"]
+END
+}
+
+# Ansible does not need sudo if it is told that it logs in as root.
+run_example_play() { on_admin env --chdir=/root/ansible ansible-playbook -i inventory.ini -e ansible_user=root example.yml "$@"; }
+
+# play_changes COUNT OPTION…: the play must succeed, and report changes on this number of hosts.
+play_changes() {
+    exits_with 0 run_example_play "${@:2}" || return 1
+    [ "$(grep -c ' changed=[1-9]' <<<"$output")" = "$1" ] || fail "expected changes on $1 hosts: $output"
+}
