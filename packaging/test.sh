@@ -19,7 +19,7 @@ the native binary has to be rebuilt. Without a JDK 25 for the native binary, the
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
                unit layout, the guard, power cuts, membership changes, upgrades, a large database and privilege
                boundaries; regression tests for issues reported by operators; concurrent and interrupted quickstarts;
-               the JVM package, the .rpm files and the Ansible role.
+               the JVM package, the .rpm files, the Ansible role and the runbook's commands.
                Takes more than an hour, and requires a JDK 25.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. All jobs except "tests",
                "all-tests" and "lint" use the output of the jobs "build" and "packages", so rerun those first
@@ -70,6 +70,7 @@ all     any    regressions     12  root,packages,fetch
 all     any    jvm             25  root,packages,fetch
 all     any    package-hosts   15  root,packages,fetch
 all     any    ansible         22  root,packages,fetch
+all     any    runbook         35  root,packages,fetch
 all     any    five-hosts      13  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
 all     any    etcd-3.7        11  root,packages,fetch
@@ -162,6 +163,10 @@ job_kubespray() { run_host_tests --etcd 3.5 --layout kubespray "$@"; }
 job_jvm() { run_host_tests --etcd 3.4 --runtime jvm "$@"; }
 job_package-hosts() { run_host_tests --etcd 3.4 --suite packages "$@"; }
 job_ansible() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1000} run_host_tests --etcd 3.4 --suite ansible "$@"; }
+job_runbook() {
+    etcd_directory 3.6 || return "$exit_skipped"
+    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-450} run_host_tests_with 3.5.37 --suite runbook "$@"
+}
 job_five-hosts() {
     run_host_tests_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
 }

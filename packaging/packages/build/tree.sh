@@ -5,7 +5,7 @@
 units=$root/systemd/src/main/units
 
 # These files are all installed in one directory.
-documents=(README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md)
+documents=(README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md packaging/docs/runbook.md)
 
 # create_tree native|jvm: creates the tree for that runtime, and sets $package, $tree and $lib_dir.
 create_tree() {

@@ -12,7 +12,7 @@ base_packages=systemd,systemd-sysv,dbus,iproute2,etcd-server,etcd-client,ca-cert
 java_package=default-jre-headless
 
 # The tools that some long scenarios need. They share one image, so that it is built only once.
-tool_image_packages=("$java_package" rpm ansible-core python3-apt openssh-server)
+tool_image_packages=("$java_package" rpm ansible-core python3-apt openssh-server rsync curl)
 
 # base_directory [PACKAGE…]: prints the directory of the base image with these additional packages, building it if
 # necessary.

@@ -39,6 +39,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/admin.sh"
 # shellcheck source=packaging/tests/hosts/ansible.sh
 . "$lib_directory/ansible.sh"
+# shellcheck source=packaging/tests/hosts/runbook.sh
+. "$lib_directory/runbook.sh"
 
 # The runtime of the package under test, and the packages that the hosts get in addition to the base image. Both can be
 # changed before the hosts are set up.

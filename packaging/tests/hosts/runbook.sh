@@ -1,0 +1,196 @@
+# shellcheck shell=bash
+# Host scenarios that run the commands of the installed runbook, and compare their output with its samples. Sourced after
+# scenarios.sh, whose conventions apply. They need etcd 3.5.37, which the runbook upgrades to 3.6.
+#
+# In the runbook, an "sh" block is a script whose first line is "# On HOST", optionally followed by "(exit status N)".
+# If a "text" block follows, each of its lines must occur in the script's output, in any order.
+# shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
+
+scenario_runbook_has_no_untested_section() {
+    local headings heading
+    headings=$(awk '/^##+ / { sub(/^#+ /, ""); heading = $0 } /^```sh$/ && !seen[heading]++ { print heading }' "$(installed_runbook)")
+    assert test -n "$headings" || return 1
+    while read -r heading; do
+        grep -qF "run_runbook '$heading'" "$lib_directory/runbook.sh" || fail "no scenario runs the section: $heading" || return 1
+    done <<<"$headings"
+}
+
+scenario_runbook_health_and_data() {
+    assert make_leader host1 && assert run_runbook 'Check cluster health' && assert write_sample_keys &&
+        assert run_runbook 'Inspect tables and data' || return 1
+    expected_down=(host3)
+    assert on_host host3 systemctl stop etcd && assert run_runbook 'A member is down' && assert on_host host3 systemctl start etcd
+}
+
+scenario_runbook_restart() {
+    expected_down=("${cluster_hosts[@]}")
+    assert make_leader host1 && assert run_runbook 'Restart all members'
+}
+
+scenario_runbook_controller() {
+    local tls=/root/agent-ca
+    assert create_admin_host && assert cp "$agent_package" "$(host_root "$admin_host")/root/etcd-agent.deb" &&
+        assert exits_with 0 on_admin dpkg -i /root/etcd-agent.deb || return 1
+    assert make_leader host1 && assert run_runbook 'Set up a controller' && assert await_idle_cluster &&
+        assert exits_with 0 on_admin etcd-agentctl --host host3 --cacert "$tls/ca.pem" --cert "$tls/controller.pem" \
+            --key "$tls/controller-key.pem" restart --dry-run
+}
+
+scenario_runbook_recover() {
+    expected_down=(host3)
+    assert make_leader host1 && assert roll_back host3 && assert run_runbook 'Recover a member after a disk snapshot restore' &&
+        assert is_healthy_voter host3 && assert hashes_are_equal
+}
+
+scenario_runbook_database_full() {
+    assert for_each_host append_setting ETCD_QUOTA_BACKEND_BYTES=$((64 << 20)) && assert exits_with 0 ctl host1 rolling-restart -y --settle 0 &&
+        assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
+    assert await 120 fill_database && assert run_runbook 'Database full' && assert await_idle_cluster &&
+        assert run_runbook 'Before the database is full' && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}"
+}
+
+scenario_runbook_certificates() {
+    local directory old_certificate
+    assert create_admin_host || return 1
+    directory=$(host_root "$admin_host")/root
+    old_certificate=$(served_certificate host2)
+    assert install -D -m 0600 -t "$directory/etcd-ca" "$ca_directory"/{ca,ca-key}.pem && assert run_runbook 'Renew certificates and rotate the CA' &&
+        assert run_runbook 'Renew the certificates' && assert [ "$(served_certificate host2)" != "$old_certificate" ] && assert verify_report || return 1
+
+    # The test's own clients follow the runbook too. The observer reads their files again after each report.
+    assert run_runbook 'Step 1 of a CA rotation: trust both CAs' && cat "$directory/new-etcd-ca/ca.pem" >>"$ca_directory/ca.pem" &&
+        assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
+    assert run_runbook 'Step 2 of a CA rotation: replace the certificates' && assert cp "$directory"/new-etcd-ca/{ca,ca-key}.pem "$ca_directory" &&
+        assert sign_certificate client DNS:client && assert await_idle_cluster && assert verify_report || return 1
+    expected_down=("${cluster_hosts[@]}")
+    assert run_runbook 'Step 3 of a CA rotation: remove the old CA' && assert cluster_is_healthy
+}
+
+scenario_runbook_add_and_remove() {
+    assert create_spare_host && assert run_runbook 'Add a host' && set_cluster_hosts "${cluster_hosts[@]}" host4 &&
+        assert await_idle_cluster && assert verify_report || return 1
+    assert run_runbook 'Remove a running host' && assert forget_member host4 && assert await_idle_cluster && assert verify_report host4 &&
+        host_destroy host4
+}
+
+# Replaces host3 with host4, and then goes back to the original hosts.
+scenario_runbook_lost_hosts() {
+    assert make_leader host1 && assert create_spare_host && host_destroy host3 && assert run_runbook 'Replace a host' &&
+        set_cluster_hosts "${cluster_hosts[@]}" host4 && assert forget_member host3 && assert await_idle_cluster && assert verify_report host3 || return 1
+    assert create_spare_host && assert join_cluster host3 && assert await_idle_cluster && assert verify_report || return 1
+    expected_down=(host4)
+    host_destroy host4
+    assert run_runbook 'Remove a lost host' && assert forget_member host4
+}
+
+# The leader survives, so that it has every acknowledged write.
+scenario_runbook_quorum_lost() {
+    assert make_leader host1 && assert destroy_disks host2 host3 && assert run_runbook 'Quorum lost' &&
+        assert run_runbook 'Rebuild from a surviving member' && assert run_runbook 'Rejoin the other hosts' && assert restore_cluster_state
+}
+
+scenario_runbook_backup_and_restore() {
+    assert create_admin_host && assert etcdctl_with_long_timeout host1 put /backed-up kept >/dev/null || return 1
+    assert run_runbook 'Set up backups' && assert await 90 has_backup && assert run_runbook 'Copy the backups off the hosts' &&
+        assert await 90 backups_were_copied host1 && assert run_runbook 'Check the backups' || return 1
+    assert destroy_disks "${cluster_hosts[@]}" && assert run_runbook 'Rebuild from a backup' && assert run_runbook 'Rejoin the other hosts' &&
+        assert exits_with 0 etcdctl_with_long_timeout host3 get /backed-up && assert output_contains kept && assert restore_cluster_state
+}
+
+# Runs last, because etcd cannot be downgraded.
+scenario_runbook_upgrade() {
+    local name
+    assert recreate_hosts && collect_report && assert create_admin_host && assert provide_archives 3.6 || return 1
+    # The runbook starts with only the downloaded archive.
+    for name in "${cluster_hosts[@]}"; do
+        assert on_host "$name" sh -c "mv /opt/etcd/* /root && rm $archive_hook /etc/etcd-agent/cluster.key" || return 1
+    done
+    expected_down=("${cluster_hosts[@]}")
+    assert run_runbook 'Upgrade etcd' && assert all_members_run "$(release 3.6)"
+}
+
+# --- Running the runbook ---------------------------------------------------------------------------
+
+installed_runbook() { printf '%s\n' "$(host_root host1)/usr/share/doc/etcd-agent/runbook.md"; }
+
+# run_runbook HEADING: runs the scripts between this heading and the next one of any level.
+run_runbook() {
+    local directory=$hosts_work/runbook script
+    rm -rf "$directory" && mkdir "$directory" || return 1
+    localize_runbook <"$(installed_runbook)" | awk -v heading="$1" -v directory="$directory" '
+        /^```$/ { file = ""; next }
+        file { print >file }
+        !file && /^##+ / { sub(/^#+ /, ""); selected = ($0 == heading) }
+        selected && /^```sh$/ { file = sprintf("%s/%02d.sh", directory, ++count) }
+        selected && /^```text$/ { file = sprintf("%s/%02d.sample", directory, count) }'
+    [ -e "$directory/01.sh" ] || fail "the runbook has no commands under the heading: $1" || return 1
+    for script in "$directory"/*.sh; do run_runbook_script "$script" || return 1; done
+}
+
+# Replaces the runbook's example values with those of the test hosts.
+localize_runbook() {
+    sed -E -e 's/\betcd-([1-4])\b/host\1/g' -e 's|https?://10[.]0[.]0[.]([1-4])|https://10.77.0.1\1|g' -e 's/\bprod\b/test/g' \
+        -e "s#/var/lib/etcd(/|\$)#$(data_directory)\\1#g"
+}
+
+run_runbook_script() {
+    local names name expected_status sample=${1%.sh}.sample
+    [[ $(head -n 1 "$1") =~ ^#\ On\ (host[1-4]|admin|every\ member)(\ \(exit\ status\ ([0-9])\))?$ ]] ||
+        fail "the first line does not name a host: $(cat "$1")" || return 1
+    expected_status=${BASH_REMATCH[3]:-0}
+    case ${BASH_REMATCH[1]} in
+        admin) names=("$admin_host") ;;
+        'every member') names=("${cluster_hosts[@]}") ;;
+        *) names=("${BASH_REMATCH[1]}") ;;
+    esac
+    for name in "${names[@]}"; do
+        exits_with "$expected_status" on_host "$name" env --chdir=/root bash -euo pipefail -c "$(cat "$1")" </dev/null || return 1
+        log "$(cat "$1")${output:+$'\n'$output}"
+        [ ! -e "$sample" ] || output_matches_sample "$sample" || return 1
+    done
+}
+
+# output_matches_sample FILE: "<name>" and "..." in the sample match any text. The amount of white space is ignored.
+output_matches_sample() {
+    local line pattern
+    while read -r line; do
+        pattern=$(sed -E 's/[][\\.*+?(){}|^$]/\\&/g; s/<[a-z0-9-]+>|(\\[.]){3}/.*/g; s/ +/ +/g' <<<"$line")
+        [ -z "$line" ] || grep -qE "^ *$pattern *\$" <<<"$output" || fail "the output has no line like: $line" || return 1
+    done <"$1"
+}
+
+# --- Fixtures --------------------------------------------------------------------------------------
+
+# The samples show etcd-1 as the leader.
+make_leader() {
+    local leader
+    leader=$(leader_host) || return 1
+    [ "$leader" = "$1" ] || { etcdctl_with_long_timeout "$leader" move-leader "$(member_id "$1")" >/dev/null && await_idle_cluster; }
+}
+
+write_sample_keys() {
+    {
+        etcdctl_with_long_timeout host1 put /app/config v1 && etcdctl_with_long_timeout host1 put /app/config $'line 1\nline 2' &&
+            etcdctl_with_long_timeout host1 put /app/large "$(printf '%600s' x)" && etcdctl_with_long_timeout host1 put /app/users/ann admin
+    } >/dev/null
+}
+
+# Adds a large revision of one key, and succeeds if the NOSPACE alarm is active.
+fill_database() {
+    head -c 1000000 /dev/zero | etcdctl_with_long_timeout host1 put /filler/large >/dev/null 2>&1
+    [[ $(etcdctl_with_long_timeout host1 alarm list) = *NOSPACE* ]]
+}
+
+# served_certificate HOST: prints the serial number of the certificate that etcd presents.
+served_certificate() {
+    run_on_bridge timeout 60 openssl s_client -connect "$(host_address "$1"):2379" </dev/null 2>/dev/null |
+        openssl x509 -noout -serial
+}
+
+# backups_were_copied HOST: succeeds if the admin host has all backups of this member.
+backups_were_copied() {
+    local file
+    for file in "$(host_root "$1")$backup_directory"/etcd-*.db; do
+        cmp -s "$file" "$(host_root "$admin_host")/srv/etcd-backups/${file##*/}" || return 1
+    done
+}
