@@ -19,7 +19,7 @@ the native binary has to be rebuilt. Without a JDK 25 for the native binary, the
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
                unit layout, the guard, power cuts, membership changes, upgrades, a large database and privilege
                boundaries; regression tests for issues reported by operators; concurrent and interrupted quickstarts;
-               the JVM package, the .rpm files, the Ansible role and the runbook's commands.
+               the JVM package, the .rpm files, lintian and rpmlint, the Ansible role and the runbook's commands.
                Takes more than an hour, and requires a JDK 25.
   --job NAME   rerun one job of the previous run in the foreground, on the current source. All jobs except "tests",
                "all-tests" and "lint" use the output of the jobs "build" and "packages", so rerun those first
@@ -71,6 +71,7 @@ all     any    jvm             25  root,packages,fetch
 all     any    package-hosts   15  root,packages,fetch
 all     any    ansible         22  root,packages,fetch
 all     any    runbook         35  root,packages,fetch
+all     any    package-lint     8  packages
 all     any    five-hosts      13  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
 all     any    etcd-3.7        11  root,packages,fetch
@@ -101,6 +102,14 @@ job_packages() {
 }
 
 job_lint() { (cd "$tree" && shell_scripts | xargs shellcheck --external-sources && shellcheck --shell=sh packaging/packages/rpm/p*) && maven spotless:check; }
+
+# Both tools fail on errors, but not on warnings. Unlike those of a release, these packages are not compressed.
+job_package-lint() {
+    cd "$out/packages/packaging" &&
+        lintian --allow-root --fail-on error --suppress-tags uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball \
+            target/etcd-agent*.deb &&
+        rpmlint --config packages/rpm/rpmlint.toml target/etcd-agent*.rpm
+}
 
 # Prints the shell scripts below the current directory, including those without a file extension.
 shell_scripts() {
@@ -371,7 +380,7 @@ main() {
     require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck dpkg-deb
     [ "$suite" != all ] || require python3-venv
     ! can_create_hosts || require ip debootstrap systemd-nspawn rsync
-    [ "$suite" = short ] || require rpmbuild
+    [ "$suite" = short ] || require rpmbuild lintian rpmlint
     install_native_jdk
     [ "$suite" = short ] || [ "$(package_runtime)" = native ] || die "--all tests the native binary, which requires x86-64 and a JDK 25"
     print_runtime_notice
