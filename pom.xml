@@ -298,19 +298,9 @@
           <version>3.7.1</version>
         </plugin>
         <plugin>
-          <groupId>org.codehaus.mojo</groupId>
-          <artifactId>exec-maven-plugin</artifactId>
-          <version>3.6.2</version>
-        </plugin>
-        <plugin>
-          <groupId>org.vafer</groupId>
-          <artifactId>jdeb</artifactId>
-          <version>1.15</version>
-        </plugin>
-        <plugin>
-          <groupId>de.dentrassi.maven</groupId>
-          <artifactId>rpm</artifactId>
-          <version>1.13.0</version>
+          <groupId>org.cyclonedx</groupId>
+          <artifactId>cyclonedx-maven-plugin</artifactId>
+          <version>2.9.1</version>
         </plugin>
       </plugins>
     </pluginManagement>

@@ -10,7 +10,7 @@ declare -A tool_packages=(
     [mvn]=maven [openssl]=openssl [curl]=curl [ps]=procps [flock]=util-linux [setsid]=util-linux
     [cc]="gcc libc6-dev" [ip]=iproute2 [debootstrap]=debootstrap [systemd-nspawn]=systemd-container
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [rsync]=rsync [jdk-25]=openjdk-25-jdk-headless
-    [python3-venv]=python3-venv [dpkg-deb]=dpkg [rpmbuild]=rpm [lintian]=lintian [rpmlint]=rpmlint
+    [python3-venv]=python3-venv [dpkg-deb]=dpkg [rpmbuild]=rpm [lintian]=lintian [rpmlint]=rpmlint [git]=git
 )
 
 log() { printf '%s\n' "$*" >&2; }
