@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Creates the file tree that the .deb and the .rpm share. Sourced by package.sh.
-# shellcheck disable=SC2154 # variables are set by package.sh and setup.sh
+# shellcheck disable=SC2034,SC2154 # variables are shared with package.sh
 
 units=$root/systemd/src/main/units
 
