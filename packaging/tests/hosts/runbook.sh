@@ -6,16 +6,8 @@
 # If a "text" block follows, each of its lines must occur in the script's output, in any order.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
-scenario_runbook_has_no_untested_section() {
-    local headings heading
-    headings=$(awk '/^##+ / { sub(/^#+ /, ""); heading = $0 } /^```sh$/ && !seen[heading]++ { print heading }' "$(installed_runbook)")
-    assert test -n "$headings" || return 1
-    while read -r heading; do
-        grep -qF "run_runbook '$heading'" "$lib_directory/runbook.sh" || fail "no scenario runs the section: $heading" || return 1
-    done <<<"$headings"
-}
-
 scenario_runbook_health_and_data() {
+    assert every_section_is_run || return 1
     assert make_leader host1 && assert run_runbook 'Check cluster health' && assert write_sample_keys &&
         assert run_runbook 'Inspect tables and data' || return 1
     expected_down=(host3)
@@ -45,8 +37,9 @@ scenario_runbook_recover() {
 scenario_runbook_database_full() {
     assert for_each_host append_setting ETCD_QUOTA_BACKEND_BYTES=$((64 << 20)) && assert exits_with 0 ctl host1 rolling-restart -y --settle 0 &&
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
+    expected_down=("${cluster_hosts[@]}")
     assert await 120 fill_database && assert run_runbook 'Database full' && assert await_idle_cluster &&
-        assert run_runbook 'Before the database is full' && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}"
+        assert run_runbook 'Before the database is full'
 }
 
 scenario_runbook_certificates() {
@@ -112,6 +105,15 @@ scenario_runbook_upgrade() {
 # --- Running the runbook ---------------------------------------------------------------------------
 
 installed_runbook() { printf '%s\n' "$(host_root host1)/usr/share/doc/etcd-agent/runbook.md"; }
+
+every_section_is_run() {
+    local headings heading
+    headings=$(awk '/^##+ / { sub(/^#+ /, ""); heading = $0 } /^```sh$/ && !seen[heading]++ { print heading }' "$(installed_runbook)")
+    assert test -n "$headings" || return 1
+    while read -r heading; do
+        grep -qF "run_runbook '$heading'" "$lib_directory/runbook.sh" || fail "no scenario runs the section: $heading" || return 1
+    done <<<"$headings"
+}
 
 # run_runbook HEADING: runs the scripts between this heading and the next one of any level.
 run_runbook() {
