@@ -33,6 +33,7 @@ install_native_program() {
     bash "$sources/native/build.sh" "$target/image/lib" "$lib_dir"
     chmod 0755 "$lib_dir" "$lib_dir/etcd-agent"
     chmod 0644 "$lib_dir"/*.so
+    strip --strip-unneeded "$lib_dir"/*.so
 }
 
 # A launcher script takes the place of the binary. Netty's libraries for all architectures are next to it.

@@ -69,7 +69,6 @@ compile() {
     # Keep the symbols of the latest build, for profiling.
     cp "$work/out/etcd-agent" "$cache/native/etcd-agent.debug"
     strip "$work/out/etcd-agent"
-    strip --strip-unneeded "$work"/out/*.so
     find "$work/out" -mindepth 1 ! -name etcd-agent ! -name '*.so' -delete
     mv "$work/out" "$1"
     # Keep the five most recently used binaries.
@@ -124,7 +123,7 @@ builder_options() {
 }
 
 # The builder expects the static JDK libraries that come with GraalVM. Other JDKs have only shared libraries, which call
-# into libjvm.so, so the package ships those shared libraries, together with a stub libjvm.so.
+# into libjvm.so, so the package ships those shared libraries unchanged, together with a stub libjvm.so.
 build_jvm_stubs() {
     local cpu library c_dir=$work/c
     for library in "${jdk_libraries[@]}"; do cp "$jdk/lib/lib$library.so" "$work/out"; done
@@ -160,6 +159,7 @@ build_jvm_stubs() {
 compile_java() {
     # Ship Netty's native library next to the binary. From a jar, it would have to be extracted at every start.
     unzip -q -o -j "$jars"/netty-transport-native-epoll-*-linux-x86_64.jar 'META-INF/native/*.so' -d "$work/out"
+    strip --strip-unneeded "$work"/out/libnetty*.so
     class_path=$(find "$jars" -name '*.jar' ! -name '*-linux-x86_64.jar' | sort | paste -sd:)
     "$jdk/bin/javac" -d "$work/classes" -cp "$class_path:$modules" "$here"/{Program,Libcrypto,CryptoSelfTest}.java
     "$jdk/bin/javac" -d "$work/patch" --patch-module "org.graalvm.nativeimage.builder=$here" --module-path "$modules:$compiler" "$here/ProgressReporterCHelper.java"
