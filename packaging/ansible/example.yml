@@ -1,6 +1,7 @@
 - name: Install etcd-agent
   hosts: etcd
   become: true
+  gather_facts: false
   # If a setting is invalid, the agent fails to start and the play stops before it reaches the next host.
   serial: 1
   roles:

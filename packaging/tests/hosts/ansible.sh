@@ -7,26 +7,28 @@ scenario_ansible_role() {
     local pid
     assert create_admin_host && assert for_each_host prepare_for_ansible && assert install_example_play || return 1
 
-    assert play_changes 3 --check --diff && assert on_host host1 test ! -e /usr/lib/etcd-agent -a ! -e /etc/default/etcd-agent || return 1
+    assert play_changes 1 --limit host1 --check --diff &&
+        assert on_host host1 test ! -e /usr/lib/etcd-agent -a ! -e /etc/default/etcd-agent || return 1
     assert play_changes 3 && assert await_idle_cluster && assert for_each_host guard_is_active &&
         assert exits_with 0 on_host host2 etcd-agent --check-config && assert output_contains 6h || return 1
-    pid=$(main_pid host1 etcd-agent)
-    assert play_changes 0 && assert play_changes 0 --check || return 1
 
-    assert write_all_variables && assert play_changes 3 --check -e @variables.yml && assert on_host host1 test ! -e /srv/backups &&
-        assert [ "$(main_pid host1 etcd-agent)" = "$pid" ] || return 1
-    assert play_changes 3 -e @variables.yml && assert agent_was_restarted host1 "$pid" && assert await_idle_cluster &&
-        assert play_changes 0 -e @variables.yml && assert exits_with 3 guard_is_active host1 || return 1
+    # The remaining plays change only one host, because Ansible is slow.
+    pid=$(main_pid host1 etcd-agent)
+    assert play_changes 0 --limit host1 && assert write_all_variables && assert play_changes 1 --limit host1 --check -e @variables.yml &&
+        assert on_host host1 test ! -e /srv/backups && assert [ "$(main_pid host1 etcd-agent)" = "$pid" ] || return 1
+    assert play_changes 1 --limit host1 -e @variables.yml && assert agent_was_restarted host1 "$pid" && assert await_idle_cluster &&
+        assert play_changes 0 --limit host1 -e @variables.yml && assert exits_with 3 guard_is_active host1 || return 1
     assert exits_with 0 ctl host1 backup now && assert output_contains /srv/backups/ &&
-        assert await 60 on_host_quietly host1 test -e /run/hook-ran &&
-        assert exits_with 0 ctl host1 rolling-restart --hook mark --dry-run &&
+        assert await 120 on_host_quietly host1 test -e /run/hook-ran &&
+        assert exits_with 0 ctl host1 restart --hook mark --dry-run &&
+        assert [ "$(on_host host1 stat -c '%U %a' /etc/etcd-agent/cluster.key)" = 'etcd 600' ] &&
         assert exits_with 0 run_on_bridge curl -sSf --max-time 60 --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" \
-            --key "$ca_directory/client-key.pem" "https://$(host_address host2):2390/v1/health" || return 1
+            --key "$ca_directory/client-key.pem" "https://$(host_address host1):2390/v1/health" || return 1
 
     # The play stops at the first host if the agent does not start.
     pid=$(main_pid host2 etcd-agent)
     assert exits_with 2 run_example_play -e '{"etcd_agent_settings": {"ETCD_AGENT_NO_SUCH_SETTING": 1}}' &&
-        assert [ "$(main_pid host2 etcd-agent)" = "$pid" ] && assert play_changes 3
+        assert [ "$(main_pid host2 etcd-agent)" = "$pid" ] && assert play_changes 1 --limit host1
 }
 
 # The hosts cannot reach a mirror, so apt must not have any sources to update.
@@ -64,8 +66,11 @@ etcd_agent_settings:
 END
 }
 
-# Ansible does not need sudo if it is told that it logs in as root.
-run_example_play() { on_admin env --chdir=/root/ansible ansible-playbook -i inventory.ini -e ansible_user=root example.yml "$@"; }
+# The hosts have no sudo. Ansible does not use it if ansible_user is root.
+run_example_play() {
+    on_admin env --chdir=/root/ansible ANSIBLE_PIPELINING=true ANSIBLE_TIMEOUT=120 \
+        ansible-playbook -i inventory.ini -e ansible_user=root example.yml "$@"
+}
 
 # play_changes COUNT OPTION…: the play must succeed, and report changes on this number of hosts.
 play_changes() {

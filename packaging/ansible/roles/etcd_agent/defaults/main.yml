@@ -2,7 +2,7 @@
 # change it to a package with a newer version.
 etcd_agent_package: ""
 
-# The contents of /etc/default/etcd-agent; see etcd-agent(8). A normal host needs no settings. A list is joined with
+# The contents of /etc/default/etcd-agent; see etcd-agent(8). Most hosts need no settings. A list is joined with
 # commas. For example:
 #   ETCD_AGENT_BACKUP_INTERVAL: 6h
 #   ETCD_AGENT_REMOTE_OBSERVE: ["cn:prometheus", "cn:dashboard"]

@@ -14,7 +14,7 @@
     mode: "0700"
   when: "'ETCD_AGENT_BACKUP_DIR' in etcd_agent_settings"
 
-# The agent reads the key, the hooks and the TLS files again without a restart.
+# The agent reloads the key, the hooks and the TLS files without a restart.
 - name: Install the cluster key
   ansible.builtin.copy:
     content: "{{ etcd_agent_cluster_key | trim }}\n"
