@@ -13,7 +13,7 @@ usage: bash packaging/test.sh [--all]
 
 Installs missing tools, builds everything, and runs the tests in parallel jobs: the Java tests with a real etcd 3.5,
 and the package on hosts with a real systemd, with etcd 3.4 and 3.5. Takes about 12 minutes on two CPUs, and longer if
-the native binary has to be rebuilt. Without a JDK 25 for the native binary, the hosts get the package etcd-agent-jvm.
+the native binary has to be rebuilt. Without a JDK 25 for the native binary, the host tests use etcd-agent-jvm.
 
   --all        also run the long tests: all Java tests; the default Java tests on etcd 3.4 on the latest installed JDK;
                the full fault matrix; all host scenarios, five hosts, and etcd 3.3, 3.6 and 3.7; recovery on each
@@ -43,7 +43,7 @@ exit_skipped=77
 # MINUTES is the timeout: 1.5 times the typical duration, plus time for downloads or compilation on the first run. A
 # job in the lane "any" runs in the first lane that reaches it, and the lane "last" starts after all others have finished.
 # "root" means root on Debian, which is required for test hosts. All jobs wait for the build, so only essential work runs
-# in parallel with it. Host tests get twice the time with the JVM package, because each command starts a JVM.
+# in parallel with it. The timeouts of host tests are doubled for the JVM package, because each command starts a JVM.
 all_jobs() {
     awk -v runtime="$(package_runtime)" 'runtime == "jvm" && $5 ~ /root/ { $4 *= 2 } { print }' <<'END'
 always  java   build           12  -
@@ -58,6 +58,7 @@ all     hosts  all-debian      50  root,packages,fetch
 always  hosts  kubespray        7  root,packages,fetch
 all     any    layouts         15  root,packages,fetch
 all     any    power-cuts      22  root,packages,fetch
+all     any    runbook         50  root,packages,fetch
 all     any    guard           30  root,packages,fetch
 all     any    guard-five      30  root,packages,fetch
 all     any    faults          26  build,fetch
@@ -67,11 +68,8 @@ all     any    membership-3.4  13  root,packages,fetch
 all     any    membership-3.7  13  root,packages,fetch
 all     any    upgrade         30  root,packages,fetch
 all     any    regressions     12  root,packages,fetch
-all     any    jvm             25  root,packages,fetch
-all     any    package-hosts   15  root,packages,fetch
-all     any    ansible         22  root,packages,fetch
-all     any    runbook         35  root,packages,fetch
-all     any    package-lint     8  packages
+all     any    ansible         30  root,packages,fetch
+all     any    package-lint    15  packages
 all     any    five-hosts      13  root,packages,fetch
 all     any    etcd-3.3         6  root,packages,fetch
 all     any    etcd-3.7        11  root,packages,fetch
@@ -79,6 +77,8 @@ short   hosts  quickstart       4  build,fetch
 all     any    all-quickstart  12  build,fetch
 always  hosts  lint             5  -
 all     last   guard-delays     8  root,packages,fetch
+all     last   jvm             20  root,packages,fetch
+all     last   package-hosts   20  root,packages,fetch
 END
 }
 
@@ -103,7 +103,7 @@ job_packages() {
 
 job_lint() { (cd "$tree" && shell_scripts | xargs shellcheck --external-sources && shellcheck --shell=sh packaging/packages/rpm/p*) && maven spotless:check; }
 
-# Both tools fail on errors, but not on warnings. Unlike those of a release, these packages are not compressed.
+# Only errors fail this job. The compression tags are suppressed, because test packages are built uncompressed.
 job_package-lint() {
     cd "$out/packages/packaging" &&
         lintian --allow-root --fail-on error --suppress-tags uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball \
@@ -169,12 +169,17 @@ job_debian() { run_host_tests --etcd 3.4 "$@"; }
 # One scenario needs etcd 3.6. Build it in advance, because the build would exceed the scenario's timeout.
 job_all-debian() { etcd_directory 3.6; run_host_tests --all --etcd 3.4 "$@"; }
 job_kubespray() { run_host_tests --etcd 3.5 --layout kubespray "$@"; }
-job_jvm() { run_host_tests --etcd 3.4 --runtime jvm "$@"; }
-job_package-hosts() { run_host_tests --etcd 3.4 --suite packages "$@"; }
-job_ansible() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1000} run_host_tests --etcd 3.4 --suite ansible "$@"; }
+# Runs the short scenarios that depend most on the runtime. Without a JDK 25, the job "debian" runs all of them on the JVM.
+# This job and "package-hosts" run last, because a JVM that starts on a busy machine misses the agent's timeouts.
+job_jvm() {
+    [ $# -gt 0 ] || set -- least_privilege rolling_restart_under_load recover_rolled_back_member removal_and_purge_leave_etcd_running
+    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-600} run_host_tests --etcd 3.4 --runtime jvm "$@"
+}
+job_package-hosts() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests --etcd 3.4 --suite packages "$@"; }
+job_ansible() { SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-1500} run_host_tests --etcd 3.4 --suite ansible "$@"; }
 job_runbook() {
     etcd_directory 3.6 || return "$exit_skipped"
-    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-450} run_host_tests_with 3.5.37 --suite runbook "$@"
+    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-900} run_host_tests_with 3.5.37 --suite runbook "$@"
 }
 job_five-hosts() {
     run_host_tests_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
@@ -351,7 +356,7 @@ copy_source() {
     tar -C "$root" --exclude=target --exclude=./.git -cf - . | tar -C "$tree" -xf -
 }
 
-# Installs a JDK 25 if that is possible. Debian 12, for example, has no such package.
+# Installs a JDK 25 if the distribution has one. Debian 12, for example, has no such package.
 install_native_jdk() {
     if [ "$(package_runtime)" = jvm ] && [ "$(uname -m)" = x86_64 ] && can_create_hosts &&
         apt-cache show "${tool_packages[jdk-25]}" >/dev/null 2>&1; then

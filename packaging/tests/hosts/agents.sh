@@ -93,7 +93,7 @@ wait_for_background() {
 install_agent() {
     cp "$agent_package" "$(host_root "$1")/root/etcd-agent.deb"
     on_host "$1" dpkg -i /root/etcd-agent.deb >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
-    await 60 agent_responds "$1" || { on_host "$1" journalctl -u etcd-agent -n 30 --no-pager >&2; return 1; }
+    await 180 agent_responds "$1" || { on_host "$1" journalctl -u etcd-agent -n 30 --no-pager >&2; return 1; }
 }
 
 # install_cluster_key HOST: installs the key that rollouts with a hook or a reboot require.

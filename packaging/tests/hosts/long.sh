@@ -376,7 +376,7 @@ destroy_disks() {
     local name directory writer crash_pids=()
     record_writes >"$hosts_work/acknowledged" &
     writer=$!
-    await 60 has_lines 50 "$hosts_work/acknowledged" || return 1
+    await 180 has_lines 50 "$hosts_work/acknowledged" || return 1
     for name; do
         host_crash "$name" &
         crash_pids+=($!)

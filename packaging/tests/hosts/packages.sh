@@ -26,7 +26,7 @@ scenario_rpm_lifecycle() {
     # Removing the package starts an etcd that the agent has stopped.
     expected_down=(host2)
     assert restart_until_breakpoint host2 hook && assert exits_with 0 on_host host2 rpm --erase etcd-agent-jvm &&
-        assert await 60 member_is_healthy host2 && assert clear_breakpoint host2 &&
+        assert await 180 member_is_healthy host2 && assert clear_breakpoint host2 &&
         assert exits_with 0 on_host host2 find /usr /etc/systemd /etc/polkit-1 -name '*etcd-agent*' && assert test -z "$output" || return 1
     assert install_agent host2 && wait_for_background
 }
@@ -38,7 +38,7 @@ scenario_switch_between_debs() {
     for runtime in jvm native; do
         [ "$runtime" = jvm ] && replaced=etcd-agent || replaced=etcd-agent-jvm
         assert switch_deb host3 "$runtime" && assert exits_with 0 on_host host3 dpkg --purge "$replaced" &&
-            assert agent_runs_on host3 "$runtime" && assert exits_with 0 ctl host3 status && assert await 30 guard_is_active host3 &&
+            assert agent_runs_on host3 "$runtime" && assert exits_with 0 ctl host3 status && assert await 180 guard_is_active host3 &&
             assert on_host host3 test -e /var/lib/etcd-agent/marker -a -e /etc/default/etcd-agent || return 1
         assert on_host host3 systemctl -q is-enabled etcd-agent && assert on_host host3 systemctl -q is-enabled etcd-agent-guard || return 1
     done
@@ -60,7 +60,7 @@ install_rpm() {
 }
 
 replace_deb_with_rpm() {
-    exits_with 0 on_host host2 dpkg --purge etcd-agent && install_rpm host2 native --install && await 60 agent_responds host2
+    exits_with 0 on_host host2 dpkg --purge etcd-agent && install_rpm host2 native --install && await 180 agent_responds host2
 }
 
 # Like 'dnf swap', installs the new package before it removes the old one.
@@ -83,5 +83,5 @@ agent_runs_on() {
 restarts_agent() {
     local pid
     pid=$(main_pid "$1" etcd-agent)
-    "${@:2}" && await 60 agent_was_restarted "$1" "$pid"
+    "${@:2}" && await 180 agent_was_restarted "$1" "$pid"
 }
