@@ -34,7 +34,7 @@ package_version=${version/-/\~}
 SOURCE_DATE_EPOCH=$(date -d "$(pom_value project.build.outputTimestamp)" +%s)
 export SOURCE_DATE_EPOCH
 
-# Prints the oldest version of glibc that has all symbols of the native code.
+# Prints the minimum glibc version that the native code requires.
 glibc_version() { grep -aoh 'GLIBC_2[.][0-9]*' "$lib_dir"/etcd-agent "$lib_dir"/*.so | sort -Vu | tail -n 1 | cut -d _ -f 2; }
 
 links_against() { grep -aqF "$1" "$lib_dir"/etcd-agent "$lib_dir"/*.so; }
@@ -64,7 +64,7 @@ print_deb_changelog() {
     sed -e "s/@PACKAGE@/$package/" -e "s/@VERSION@/$package_version/" -e "s/@DATE@/$(date -R -d "@$SOURCE_DATE_EPOCH")/" "$sources/deb/changelog"
 }
 
-# Unlike the output of du, the result does not depend on the file system.
+# Prints the installed size in KiB. Unlike the output of du, it does not depend on the file system.
 installed_kib() { find "$tree" -printf '%y %s\n' | awk '{ total += $1 == "f" ? int(($2 + 1023) / 1024) : 1 } END { print total }'; }
 
 deb_libraries() {

@@ -38,7 +38,7 @@ def main():
     if missing:
         sys.exit(f"{args.bom} does not list these jars: {', '.join(sorted(missing))}")
 
-    # Maven does not know about the parts of the Java runtime that the native binary contains.
+    # Maven's SBOM does not include the parts of the Java runtime that are compiled into the native binary.
     runtime = []
     if args.jdk:
         runtime.append(runtime_component("openjdk", args.jdk, f"pkg:generic/openjdk@{args.jdk}"))

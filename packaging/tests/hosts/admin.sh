@@ -6,7 +6,7 @@ admin_host=host8
 
 on_admin() { on_host "$admin_host" "$@" </dev/null; }
 
-# Boots a new admin host. The members know it by the name "admin", and accept its SSH key for root.
+# Boots a new admin host. The members resolve it as "admin", and accept its SSH key for root.
 create_admin_host() {
     local name
     [ ! -e "$hosts_work/$admin_host" ] || host_destroy "$admin_host"

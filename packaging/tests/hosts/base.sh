@@ -8,7 +8,7 @@ base_version=3
 
 base_packages=systemd,systemd-sysv,dbus,iproute2,etcd-server,etcd-client,ca-certificates,procps,libpam-systemd
 
-# This is not in the base image, so that the tests prove that the native binary needs no Java.
+# Java is not in the base image, so that the tests prove that the native binary needs no Java.
 java_package=default-jre-headless
 
 # The tools that some long scenarios need. They share one image, so that it is built only once.
