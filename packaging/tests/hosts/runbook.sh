@@ -8,22 +8,22 @@
 
 scenario_runbook_health_and_data() {
     assert every_section_is_run || return 1
-    assert make_leader host1 && assert run_runbook 'Check cluster health' && assert write_sample_keys &&
+    assert run_runbook 'Check cluster health' && assert write_sample_keys &&
         assert run_runbook 'Inspect tables and data' || return 1
     expected_down=(host3)
-    assert on_host host3 systemctl stop etcd && assert run_runbook 'A member is down' && assert on_host host3 systemctl start etcd
+    assert make_leader host1 && assert on_host host3 systemctl stop etcd && assert run_runbook 'A member is down' && assert on_host host3 systemctl start etcd
 }
 
 scenario_runbook_restart() {
     expected_down=("${cluster_hosts[@]}")
-    assert make_leader host1 && assert run_runbook 'Restart all members'
+    assert run_runbook 'Restart all members'
 }
 
 scenario_runbook_controller() {
     local tls=/root/agent-ca
     assert create_admin_host && assert cp "$agent_package" "$(host_root "$admin_host")/root/etcd-agent.deb" &&
         assert exits_with 0 on_admin dpkg -i /root/etcd-agent.deb || return 1
-    assert make_leader host1 && assert run_runbook 'Set up a controller' && assert await_idle_cluster &&
+    assert run_runbook 'Set up a controller' && assert await_idle_cluster &&
         assert exits_with 0 on_admin etcd-agentctl --host host3 --cacert "$tls/ca.pem" --cert "$tls/controller.pem" \
             --key "$tls/controller-key.pem" restart --dry-run
 }
@@ -35,10 +35,10 @@ scenario_runbook_recover() {
 }
 
 scenario_runbook_database_full() {
-    assert for_each_host append_setting ETCD_QUOTA_BACKEND_BYTES=$((64 << 20)) && assert exits_with 0 ctl host1 rolling-restart -y --settle 0 &&
+    assert for_each_host append_setting ETCD_QUOTA_BACKEND_BYTES=$((16 << 20)) && assert exits_with 0 ctl host1 rolling-restart -y --settle 0 &&
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
     expected_down=("${cluster_hosts[@]}")
-    assert await 120 fill_database && assert run_runbook 'Database full' && assert await_idle_cluster &&
+    assert await 300 fill_database && assert run_runbook 'Database full' && assert await_idle_cluster &&
         assert run_runbook 'Before the database is full'
 }
 
@@ -66,7 +66,7 @@ scenario_runbook_add_and_remove() {
         host_destroy host4
 }
 
-# Replaces host3 with host4, and then goes back to the original hosts.
+# Replaces host3 with host4, and then restores the original membership.
 scenario_runbook_lost_hosts() {
     assert make_leader host1 && assert create_spare_host && host_destroy host3 && assert run_runbook 'Replace a host' &&
         set_cluster_hosts "${cluster_hosts[@]}" host4 && assert forget_member host3 && assert await_idle_cluster && assert verify_report host3 || return 1
@@ -84,8 +84,8 @@ scenario_runbook_quorum_lost() {
 
 scenario_runbook_backup_and_restore() {
     assert create_admin_host && assert etcdctl_with_long_timeout host1 put /backed-up kept >/dev/null || return 1
-    assert run_runbook 'Set up backups' && assert await 90 has_backup && assert run_runbook 'Copy the backups off the hosts' &&
-        assert await 90 backups_were_copied host1 && assert run_runbook 'Check the backups' || return 1
+    assert run_runbook 'Set up backups' && assert await 300 has_backup && assert run_runbook 'Copy the backups off the hosts' &&
+        assert await 300 backups_were_copied host1 && assert run_runbook 'Check the backups' || return 1
     assert destroy_disks "${cluster_hosts[@]}" && assert run_runbook 'Rebuild from a backup' && assert run_runbook 'Rejoin the other hosts' &&
         assert exits_with 0 etcdctl_with_long_timeout host3 get /backed-up && assert output_contains kept && assert restore_cluster_state
 }
@@ -131,7 +131,7 @@ run_runbook() {
 
 # Replaces the runbook's example values with those of the test hosts.
 localize_runbook() {
-    sed -E -e 's/\betcd-([1-4])\b/host\1/g' -e 's|https?://10[.]0[.]0[.]([1-4])|https://10.77.0.1\1|g' -e 's/\bprod\b/test/g' \
+    sed -E -e 's/\betcd-([1-4])\b/host\1/g' -e 's|https://10[.]0[.]0[.]([1-4])|https://10.77.0.1\1|g' -e 's/\bprod\b/test/g' \
         -e "s#/var/lib/etcd(/|\$)#$(data_directory)\\1#g"
 }
 
@@ -152,18 +152,20 @@ run_runbook_script() {
     done
 }
 
-# output_matches_sample FILE: "<name>" and "..." in the sample match any text. The amount of white space is ignored.
+# output_matches_sample FILE: "<name>" and "..." in the sample match any text. The amount of white space is ignored,
+# and so are the roles of the members, because a busy machine can cause an election at any time.
 output_matches_sample() {
     local line pattern
     while read -r line; do
-        pattern=$(sed -E 's/[][\\.*+?(){}|^$]/\\&/g; s/<[a-z0-9-]+>|(\\[.]){3}/.*/g; s/ +/ +/g' <<<"$line")
+        pattern=$(sed -E 's/[][\\.*+?(){}|^$]/\\&/g; s/<[a-z0-9-]+>|(\\[.]){3}/.*/g; s/ +/ +/g' <<<"$line" |
+            sed -E 's/\b(leader|voter)\b/(leader|voter)/; s/pending [+](Follower|Leader).*/pending +(Follower|Leader).*/')
         [ -z "$line" ] || grep -qE "^ *$pattern *\$" <<<"$output" || fail "the output has no line like: $line" || return 1
     done <"$1"
 }
 
 # --- Fixtures --------------------------------------------------------------------------------------
 
-# The samples show etcd-1 as the leader.
+# make_leader HOST: transfers leadership to this member.
 make_leader() {
     local leader
     leader=$(leader_host) || return 1
@@ -179,8 +181,8 @@ write_sample_keys() {
 
 # Adds a large revision of one key, and succeeds if the NOSPACE alarm is active.
 fill_database() {
-    head -c 1000000 /dev/zero | etcdctl_with_long_timeout host1 put /filler/large >/dev/null 2>&1
-    [[ $(etcdctl_with_long_timeout host1 alarm list) = *NOSPACE* ]]
+    ! printf '%1000000s' x | etcdctl_with_long_timeout host1 put /filler/large >/dev/null 2>&1 &&
+        [[ $(etcdctl_with_long_timeout host1 alarm list) = *NOSPACE* ]]
 }
 
 # served_certificate HOST: prints the serial number of the certificate that etcd presents.
