@@ -28,7 +28,7 @@ create_tree() {
 
 # --- Program -------------------------------------------------------------------------------------
 
-# The binary's shared libraries are next to it.
+# The binary loads its shared libraries from its own directory.
 install_native_program() {
     bash "$sources/native/build.sh" "$target/image/lib" "$lib_dir"
     chmod 0755 "$lib_dir" "$lib_dir/etcd-agent"
@@ -36,7 +36,7 @@ install_native_program() {
     strip --strip-unneeded "$lib_dir"/*.so
 }
 
-# A launcher script takes the place of the binary. Netty's libraries for all architectures are next to it.
+# A launcher script replaces the binary. Netty's libraries for all architectures are installed in the same directory.
 install_jvm_program() {
     local jar
     install_file 0755 "$sources/jvm/etcd-agent" /usr/lib/etcd-agent/etcd-agent
@@ -97,14 +97,14 @@ install_docs() {
     install_file 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
 }
 
-# print_document FILE: prints a Markdown file with links that work in the package. A link to a file that is not
-# installed is replaced with its text. Fails if a link is broken in the source tree.
+# print_document FILE: prints a Markdown file with links that work in the package. An image, or a link to a file
+# that is not installed, is replaced with its text. Fails if a link is broken in the source tree.
 print_document() {
     local text link label destination file anchor
     text=$(cat "$root/$1")
     while read -r link; do
         label=${link%%](*}
-        label=${label#[}
+        label=${label#*[}
         destination=${link#*](}
         destination=${destination%)}
         file=${destination%%#*}
@@ -116,7 +116,7 @@ print_document() {
         else
             text=${text//"$link"/"$label"}
         fi
-    done < <(grep -o '\[[^][]*\]([^()]*)' "$root/$1")
+    done < <(grep -o '!\?\[[^][]*\]([^()]*)' "$root/$1")
     printf '%s\n' "$text"
 }
 
