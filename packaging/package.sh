@@ -109,7 +109,7 @@ main() {
             *) usage >&2; exit 2 ;;
         esac
     done
-    [ "${#runtimes[@]}" -gt 0 ] || runtimes=(jvm native)
+    [ "${#runtimes[@]}" -gt 0 ] || runtimes=(native jvm)
     [ "${#formats[@]}" -gt 0 ] || formats=(deb rpm)
     require mvn flock unzip
     [[ ${formats[*]} != *deb* ]] || require dpkg-deb

@@ -19,9 +19,8 @@ create_tree() {
     install_commands
     install_units
     install_docs
-    install_man_pages
     install_monitoring
-    install_completion
+    install_generated_files
     find "$tree" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
     find "$tree" -type d -exec chmod 0755 {} +
 }
@@ -126,6 +125,18 @@ install_monitoring() {
     for file in etcd-agent.rules.yml etcd-agent.dashboard.json prometheus.yml; do
         install_file 0644 "$sources/prometheus/$file" "/usr/share/etcd-agent/prometheus/$file"
     done
+}
+
+# Generating these files starts the program once per command, which is slow on the JVM. They do not depend on the
+# runtime, so a second tree gets a copy.
+install_generated_files() {
+    if [ -n "${first_tree:-}" ]; then
+        cp -a "$first_tree"/usr/share/{man,bash-completion} "$tree/usr/share"
+    else
+        install_man_pages
+        install_completion
+        first_tree=$tree
+    fi
 }
 
 install_completion() {
