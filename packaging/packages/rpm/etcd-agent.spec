@@ -15,6 +15,7 @@
 Name:           etcd-agent
 %global other_package etcd-agent-jvm
 Requires:       %{libraries}
+Recommends:     openssl-libs
 %else
 Name:           etcd-agent-jvm
 %global other_package etcd-agent
