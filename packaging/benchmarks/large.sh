@@ -13,13 +13,16 @@ usage() {
     cat <<'END'
 usage: bash packaging/benchmarks/large.sh [--mib N] [--rounds N] [--profile DIRECTORY] [PART…]
 
-Starts three hosts with a real systemd, etcd over TLS and the package built by packaging/package.sh, and fills the
-database to 1 GiB (--gib, at most 6). Runs each of these pairs in alternating order for three rounds (--rounds):
-  rollout   etcd-agentctl rolling-restart --settle 0     loop     systemctl stop and start, host by host
-  backup    etcd-agentctl backup now                     save     etcdctl snapshot save
-  check     etcd-agentctl db check                       sha256   openssl sha256
-  recover   etcd-agentctl recover --settle 0             script   a snapshot and a member replacement with etcdctl
-The restarts run before the database is filled. During the backups, a client writes 100 keys per second.
+Starts three hosts with a real systemd, etcd over TLS and the package built by packaging/package.sh. Runs the given
+parts, or all of them. Each pair of commands runs in alternating order for three rounds (--rounds).
+
+With an empty database:
+  idle      the agent's memory, a minute after its start
+  restart   etcd-agentctl rolling-restart --settle 0, and systemctl stop and start, host by host
+With a database of 1024 MiB (--mib):
+  backup    etcd-agentctl backup now, and etcdctl snapshot save, while a client writes 100 keys per second
+  check     etcd-agentctl db check, and openssl sha256
+  recover   etcd-agentctl recover --settle 0, and a snapshot and a member replacement with etcdctl
 
 Prints the ratios of the medians, the agent's memory and the size of the package, and compares them with the targets.
 The target for the peak memory applies to --mib 4096. The weekly restore rehearsal is not measured. The benchmark fails
