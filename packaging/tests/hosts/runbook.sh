@@ -70,7 +70,9 @@ scenario_runbook_add_and_remove() {
 scenario_runbook_lost_hosts() {
     assert make_leader host1 && assert create_spare_host && host_destroy host3 && assert run_runbook 'Replace a host' &&
         set_cluster_hosts "${cluster_hosts[@]}" host4 && assert forget_member host3 && assert await_idle_cluster && assert verify_report host3 || return 1
-    assert create_spare_host && assert join_cluster host3 && assert await_idle_cluster && assert verify_report || return 1
+    # After a later rebuild, host3 finds the other members through its initial cluster.
+    assert create_spare_host && member_settings host3 host1 host2 host3 >"$(host_root host3)$(settings_file)" || return 1
+    assert join_cluster host3 && assert await_idle_cluster && assert verify_report || return 1
     expected_down=(host4)
     host_destroy host4
     assert run_runbook 'Remove a lost host' && assert forget_member host4
