@@ -73,7 +73,6 @@ final class MemberReplacement {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
-    static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
 
     /** The interval between data checks of an unresponsive new member. A check may read the whole WAL. */
     private static final Duration DATA_CHECK_INTERVAL = Duration.ofSeconds(15);
@@ -557,7 +556,7 @@ final class MemberReplacement {
             throws RetryLaterException, IOException, InterruptedException {
         long startNanos = run.time().nanos();
         long maxBytes = memberData.sizeBytes();
-        Deadline nextProgressReport = run.time().after(PROGRESS_INTERVAL);
+        ProgressReporter reporter = new ProgressReporter(run);
         Deadline deadline = newDeadline();
         while (!instance.isReady()) {
             if (!instance.isRunning()) {
@@ -575,12 +574,11 @@ final class MemberReplacement {
                                 + " s. Check that the other members can reach this host's peer URL.",
                         instance);
             }
-            if (nextProgressReport.isExpired()) {
+            reporter.reportIfDue(() -> {
                 Duration elapsed = Duration.ofNanos(run.time().nanos() - startNanos);
-                run.reportProgress("staged "
-                        + new TransferProgress(memberData.stagedDatabaseBytes(), expectedBytes, elapsed).describe());
-                nextProgressReport = run.time().after(PROGRESS_INTERVAL);
-            }
+                return "staged "
+                        + new TransferProgress(memberData.stagedDatabaseBytes(), expectedBytes, elapsed).describe();
+            });
             sleep(POLL_INTERVAL);
         }
         return true;
@@ -646,7 +644,7 @@ final class MemberReplacement {
         run.advance(Phase.CATCH_UP, "waiting for the new member to catch up");
         CatchUp catchUp = new CatchUp(run.node().member());
         Deadline settleDeadline = null;
-        Deadline nextProgressReport = run.time().after(PROGRESS_INTERVAL);
+        ProgressReporter reporter = new ProgressReporter(run);
         Deadline deadline = newDeadline();
         while (true) {
             run.sleep(POLL_INTERVAL);
@@ -672,10 +670,7 @@ final class MemberReplacement {
                         + lifecycle.verifyTimeout().toSeconds() + " s: " + progress.message() + ". To read etcd's log: "
                         + localEtcd.unit().manualCommands().log());
             }
-            if (nextProgressReport.isExpired()) {
-                run.reportProgress(progress.message());
-                nextProgressReport = run.time().after(PROGRESS_INTERVAL);
-            }
+            reporter.reportIfDue(progress::message);
         }
     }
 
@@ -772,7 +767,7 @@ final class MemberReplacement {
         while (!acknowledged) {
             run.reportProgress(mismatchNotice.text());
             memberStart.ensureRunning();
-            run.sleep(PROGRESS_INTERVAL);
+            run.sleep(ProgressReporter.REPORT_INTERVAL);
         }
         return finish(
                 OperationState.FAILED,

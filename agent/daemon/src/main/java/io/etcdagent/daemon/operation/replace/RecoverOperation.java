@@ -28,7 +28,6 @@ import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
 import io.etcdagent.daemon.storage.DataDirectory;
-import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
@@ -38,14 +37,12 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.TransferProgress;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.Consumer;
 
 /**
  * Replaces the dead local member with a new one that copies its data from the other members. Until the dead member is
@@ -237,29 +234,18 @@ final class RecoverOperation extends Operation implements MemberReplacement.Exte
                 .min(Comparator.comparing(MemberObservation::isLeader))
                 .orElseThrow(() -> OperationAbortedException.failed("No healthy member is available for a snapshot."));
         String label = source.member().label();
+        ProgressReporter reporter = new ProgressReporter(run);
         try {
             VerifiedSnapshot snapshot = memberData.takeSnapshot(
-                    connections.get(source.endpoint().orElseThrow()), run.id(), run.time(), newProgressReporter());
+                    connections.get(source.endpoint().orElseThrow()), run.id(), run.time(), progress -> {
+                        run.events().recordHeartbeat();
+                        reporter.reportIfDue(() -> "received " + progress.describe());
+                    });
             run.reportProgress("saved and verified a snapshot of " + label + " (" + FileSize.format(snapshot.bytes())
                     + ", SHA-256 " + snapshot.sha256() + "): " + snapshot.path());
         } catch (SnapshotException e) {
             throw OperationAbortedException.failed("Cannot take a snapshot of " + label, e);
         }
-    }
-
-    private Consumer<TransferProgress> newProgressReporter() {
-        return new Consumer<>() {
-            private Deadline nextReport = run.time().after(MemberReplacement.PROGRESS_INTERVAL);
-
-            @Override
-            public void accept(TransferProgress progress) {
-                run.events().recordHeartbeat();
-                if (nextReport.isExpired()) {
-                    run.reportProgress("received " + progress.describe());
-                    nextReport = run.time().after(MemberReplacement.PROGRESS_INTERVAL);
-                }
-            }
-        };
     }
 
     /**
