@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.Observations;
+import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.net.URI;
 import java.time.Duration;
@@ -34,32 +35,14 @@ class OtherClusterDetectorTest {
     /** Simulates a cluster without a quorum, while another cluster with the given member name is live at m2's URL. */
     private OtherClusterDetector withOtherClusterAtM2(String name) {
         MemberList other = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(2, name, false)));
-        EtcdConnections connections = new EtcdConnections() {
-            @Override
-            public EtcdConnection get(URI endpoint) {
-                return (EtcdConnection) Proxy.newProxyInstance(
-                        EtcdConnection.class.getClassLoader(),
-                        new Class<?>[] {EtcdConnection.class},
-                        (proxy, method, arguments) -> {
-                            if (!endpoint.equals(M2_URL)) {
-                                throw new EtcdException(EtcdException.Kind.UNREACHABLE, "refused");
-                            }
-                            return method.getName().equals("members") ? other : null;
-                        });
-            }
-
-            @Override
-            public void close() {}
-        };
         ClusterFixture fixture =
                 ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(1));
-        return new OtherClusterDetector(
-                connections,
-                List.of(),
-                fixture::cluster,
-                switchedClusters::add,
-                fixture::observation,
-                new FakeTime(System::nanoTime));
+        return newDetector(fixture, endpoint -> (proxy, method, arguments) -> {
+            if (!endpoint.equals(M2_URL)) {
+                throw new EtcdException(EtcdException.Kind.UNREACHABLE, "refused");
+            }
+            return method.getName().equals("members") ? other : null;
+        });
     }
 
     @Test
@@ -175,15 +158,21 @@ class OtherClusterDetectorTest {
 
     /** Simulates endpoints that all have a quorum and return the given member lists. */
     private OtherClusterDetector withMemberLists(ClusterFixture fixture, Function<URI, MemberList> lists) {
+        return newDetector(
+                fixture,
+                endpoint -> (proxy, method, arguments) -> method.getName().equals("cachedClusterId")
+                        ? Optional.of(lists.apply(endpoint).clusterId())
+                        : lists.apply(endpoint));
+    }
+
+    private OtherClusterDetector newDetector(ClusterFixture fixture, Function<URI, InvocationHandler> handlers) {
         EtcdConnections connections = new EtcdConnections() {
             @Override
             public EtcdConnection get(URI endpoint) {
                 return (EtcdConnection) Proxy.newProxyInstance(
                         EtcdConnection.class.getClassLoader(),
                         new Class<?>[] {EtcdConnection.class},
-                        (proxy, method, arguments) -> method.getName().equals("cachedClusterId")
-                                ? Optional.of(lists.apply(endpoint).clusterId())
-                                : lists.apply(endpoint));
+                        handlers.apply(endpoint));
             }
 
             @Override
