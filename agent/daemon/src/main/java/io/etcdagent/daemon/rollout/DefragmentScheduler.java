@@ -64,8 +64,11 @@ public final class DefragmentScheduler implements AutoCloseable {
 
     private Duration poll() {
         Instant opening = window.openSince(time.now()).orElse(null);
+        if (opening == null || opening.equals(lastOpening)) {
+            return POLL_INTERVAL;
+        }
         List<String> members = selectMembers(cluster.get());
-        if (opening == null || opening.equals(lastOpening) || members.isEmpty()) {
+        if (members.isEmpty()) {
             return POLL_INTERVAL;
         }
         RolloutRequest request = RolloutRequest.of(RolloutKind.DEFRAGMENT)
