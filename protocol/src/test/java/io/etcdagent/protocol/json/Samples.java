@@ -1,7 +1,6 @@
 package io.etcdagent.protocol.json;
 
 import io.etcdagent.protocol.Routes;
-import io.etcdagent.protocol.TransferProgress;
 import java.io.IOException;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.RecordComponent;
@@ -47,8 +46,7 @@ final class Samples {
                     if (name.endsWith(CLASS_SUFFIX)) {
                         Class<?> type =
                                 Class.forName(PACKAGE + name.substring(0, name.length() - CLASS_SUFFIX.length()));
-                        // TransferProgress only formats text and is never sent as JSON.
-                        if (type.isRecord() && type != TransferProgress.class) {
+                        if (type.isRecord()) {
                             messages.add(type.asSubclass(Record.class));
                         }
                     }

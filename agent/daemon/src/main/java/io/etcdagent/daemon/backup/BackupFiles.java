@@ -15,7 +15,7 @@ import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.protocol.FileSize;
-import io.etcdagent.protocol.TransferProgress;
+import io.etcdagent.protocol.transfer.TransferProgress;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.FileStore;

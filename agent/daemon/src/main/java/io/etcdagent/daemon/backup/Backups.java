@@ -39,7 +39,7 @@ import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.ShellWords;
-import io.etcdagent.protocol.TransferProgress;
+import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.DateTimeException;

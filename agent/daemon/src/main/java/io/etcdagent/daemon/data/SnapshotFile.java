@@ -9,7 +9,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.BoltFile;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
-import io.etcdagent.protocol.TransferProgress;
+import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;

@@ -8,7 +8,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.OpenApiSpec.Node;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Router.Route;
-import io.etcdagent.protocol.TransferProgress;
 import io.etcdagent.protocol.WireEnum;
 import java.io.IOException;
 import java.lang.reflect.ParameterizedType;
@@ -157,8 +156,7 @@ class OpenApiTest {
             for (JavaFileObject file :
                     files.list(CLASS_PATH, PROTOCOL_PACKAGE, Set.of(JavaFileObject.Kind.CLASS), false)) {
                 Class<?> type = Class.forName(files.inferBinaryName(CLASS_PATH, file));
-                // TransferProgress only formats text, and is never sent.
-                if ((type.isRecord() || type.isEnum()) && type != TransferProgress.class) {
+                if (type.isRecord() || type.isEnum()) {
                     types.add(type);
                 }
             }

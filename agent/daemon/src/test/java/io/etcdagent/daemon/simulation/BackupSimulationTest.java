@@ -15,7 +15,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.protocol.BackupRequest;
-import io.etcdagent.protocol.TransferProgress;
+import io.etcdagent.protocol.transfer.TransferProgress;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;

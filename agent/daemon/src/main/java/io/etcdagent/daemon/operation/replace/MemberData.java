@@ -10,7 +10,7 @@ import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.ShellWords;
-import io.etcdagent.protocol.TransferProgress;
+import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.DirectoryStream;

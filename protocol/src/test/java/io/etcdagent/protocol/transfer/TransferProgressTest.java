@@ -1,4 +1,4 @@
-package io.etcdagent.protocol;
+package io.etcdagent.protocol.transfer;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 

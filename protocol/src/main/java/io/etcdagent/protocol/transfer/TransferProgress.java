@@ -1,5 +1,6 @@
-package io.etcdagent.protocol;
+package io.etcdagent.protocol.transfer;
 
+import io.etcdagent.protocol.FileSize;
 import java.time.Duration;
 
 /**
