@@ -49,11 +49,7 @@ final class ExternalStopOperation extends Operation {
 
     private OperationResult acquireRecord() throws InterruptedException {
         try {
-            stop.acquireLock();
-            stop.awaitGates();
-            stop.transferLeadership();
-            run.recordInvocationId();
-            stop.writeRecord();
+            stop.prepare();
             stop.recheckAndCommit();
             // Write the checkpoint before notifying the caller, because the agent must find the lock after a crash or a
             // reboot.

@@ -40,11 +40,7 @@ final class RestartOperation extends Operation {
             return earlyResult.get();
         }
         try {
-            stop.acquireLock();
-            stop.awaitGates();
-            stop.transferLeadership();
-            run.recordInvocationId();
-            stop.writeRecord();
+            stop.prepare();
             stop.armRescueTimer(SafeStop.MAX_STOP_DELAY);
             run.enterPhase(Phase.STOP, "stopping etcd");
             stop.recheckAndCommit();

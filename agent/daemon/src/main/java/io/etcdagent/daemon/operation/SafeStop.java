@@ -90,6 +90,15 @@ public final class SafeStop {
         this.connections = connections;
     }
 
+    /** Runs all steps from {@link #acquireLock} to {@link #writeRecord}. */
+    void prepare() throws OperationAbortedException, InterruptedException {
+        acquireLock();
+        awaitGates();
+        transferLeadership();
+        run.recordInvocationId();
+        writeRecord();
+    }
+
     /** Joins the queue for the restart lock and blocks until this operation holds it. */
     public void acquireLock() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.QUEUE, "requesting the restart lock");
