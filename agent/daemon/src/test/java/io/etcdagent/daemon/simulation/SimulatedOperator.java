@@ -78,7 +78,7 @@ final class SimulatedOperator {
     private final Inventory inventory;
     private final Shell shell;
     private final List<String> transcript = new ArrayList<>();
-    private final Map<String, Integer> effectsBySituation = new HashMap<>();
+    private final Map<String, Integer> repetitionCounts = new HashMap<>();
     private final Map<SimulatedHost, HealthReport> reports = new LinkedHashMap<>();
     private final List<Task> tasks = new ArrayList<>();
     private Optional<SimulatedHost> newHost = Optional.empty();
@@ -207,7 +207,7 @@ final class SimulatedOperator {
         if (task.host().isEmpty()) {
             newHost = Optional.empty();
         }
-        List<String> situation = reports.entrySet().stream()
+        List<String> clusterState = reports.entrySet().stream()
                 .map(entry -> entry.getKey().name()
                         + entry.getValue().verdict()
                         + entry.getValue().members().stream()
@@ -215,11 +215,11 @@ final class SimulatedOperator {
                                 .toList())
                 .sorted()
                 .toList();
-        if (effectsBySituation.merge(situation + task.key(), 1, Integer::sum) > MAX_REPETITIONS) {
+        if (repetitionCounts.merge(clusterState + task.key(), 1, Integer::sum) > MAX_REPETITIONS) {
             throw deadEnd("the advice loops at " + task.key());
         }
         if (++changes > MAX_CHANGES) {
-            throw deadEnd("the advice takes more than " + MAX_CHANGES + " changes");
+            throw deadEnd("the repair did not finish within " + MAX_CHANGES + " changes");
         }
     }
 

@@ -233,14 +233,15 @@ final class RebuildOperation extends Operation {
         RebuildManifest manifest = restoredData
                 .readManifest()
                 .orElseThrow(() -> OperationAbortedException.failed("The staged data is missing."));
-        requireNoStartSince(manifest);
+        requireEtcdNotStarted(manifest);
         requireGates(manifest.parameters(), Optional.of(manifest.preStopState()));
         localEtcd.unit().rescueTimer().disarm();
-        requireNoStartSince(manifest);
+        requireEtcdNotStarted(manifest);
         run.commit();
     }
 
-    private void requireNoStartSince(RebuildManifest manifest)
+    /** Aborts the rebuild if etcd is running, or if its data has changed since the new data was staged. */
+    private void requireEtcdNotStarted(RebuildManifest manifest)
             throws OperationAbortedException, UnitException, IOException {
         if (!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
             throw OperationAbortedException.failed(

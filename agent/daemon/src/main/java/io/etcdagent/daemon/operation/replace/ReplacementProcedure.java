@@ -111,7 +111,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
                         .withDetail("Cannot start etcd safely: " + e.getMessage())
                         .withNext("After fixing the cause", "etcd-agentctl start"));
             } catch (UnitException e) {
-                // systemd may still stop the unit. Crash recovery completes the undo once systemd accepts a start.
+                // systemd may still stop the unit. Crash recovery retries the start and completes the undo.
                 return reason.toResult(kind()).withPendingCleanup("Cannot start etcd again yet: " + e.getMessage());
             }
         }
