@@ -174,8 +174,8 @@ public final class RecoverGates {
                 && cluster.clusterMismatch().isEmpty()) {
             // The members may have a quorum but reject this agent's requests.
             return fail(
-                    "The cluster has no quorum (it last had one "
-                            + cluster.listAge().toSeconds() + " s ago), so no member can be removed or added.",
+                    "The cluster has no quorum, so no member can be removed or added. Quorum was last confirmed "
+                            + cluster.listAge().toSeconds() + " s ago.",
                     "Find the cause before deciding whether to wait or to rebuild.",
                     RUN_DIAGNOSE);
         }

@@ -236,8 +236,8 @@ public final class StopGates {
         }
         if (cluster.isListStale()) {
             return Optional.of(fail(
-                    "The cluster has no quorum (it last had one "
-                            + cluster.listAge().toSeconds() + " s ago).",
+                    "The cluster has no quorum. Quorum was last confirmed "
+                            + cluster.listAge().toSeconds() + " s ago.",
                     CHECK_HEALTH));
         }
         return cluster.dataLoss()

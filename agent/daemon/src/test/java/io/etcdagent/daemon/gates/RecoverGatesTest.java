@@ -324,7 +324,7 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().listAge(Duration.ofMinutes(5)),
                 GateId.CLUSTER_REACHABLE,
-                "300 s ago), so no member can be removed or added.",
+                "so no member can be removed or added. Quorum was last confirmed 300 s ago.",
                 "etcd-agentctl diagnose");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),

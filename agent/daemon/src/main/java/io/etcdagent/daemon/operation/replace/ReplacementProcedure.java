@@ -106,7 +106,8 @@ abstract class ReplacementProcedure implements ResumableProcedure {
             try {
                 lifecycle.starter().start();
             } catch (UnsafeStartException e) {
-                OperationResult result = run.undo(reason).withEtcdDown(kind(), "etcd was stopped and stays down.");
+                OperationResult result =
+                        run.undo(reason).withEtcdDown(kind(), "etcd was stopped and has not been restarted.");
                 return result.withNotice(result.notice()
                         .withDetail("Cannot start etcd safely: " + e.getMessage())
                         .withNext("After fixing the cause", "etcd-agentctl start"));
