@@ -7,20 +7,22 @@
 # Every agent reports on every member, so member and cluster metrics are aggregated across agents. Member IDs differ
 # between clusters, so one Prometheus server can scrape several clusters.
 #
-# An alert is suppressed while the alert for its cause is firing, so Alertmanager needs no inhibition rules. The rules
-# test ALERTS instead of the cause itself, so that a cause that comes and goes cannot suppress all alerts. A cause must
-# therefore fire no later than its symptoms, and come first in its group.
+# An alert is suppressed while the alert for its root cause is firing, so no Alertmanager inhibition rules are needed.
+# Suppression is based on the ALERTS series instead of the underlying condition. Otherwise, a flapping condition could
+# suppress the dependent alerts without ever firing its own alert. A root cause alert must therefore fire no later than
+# its dependent alerts, and must precede them in its group.
 groups:
   - name: etcd-cluster
     rules:
-      # Like etcd_agent_node_info, but keeps the last value while the target is down, so that a lost host still
-      # belongs to its cluster. The value is forgotten if Prometheus itself is down for more than five minutes.
+      # Retains the last value of etcd_agent_node_info while a target is down, so that the target keeps its cluster_id
+      # label. The value is lost if Prometheus itself is down for more than five minutes.
       - record: etcd_agent:node_info
         expr: >-
           etcd_agent_node_info
           or on (job, instance) (etcd_agent:node_info and on (job, instance) up == 0)
 
-      # The second condition applies if the targets' cluster is unknown, and the third if the targets have disappeared.
+      # Fires if all targets of a cluster are down, if all targets are down and their cluster ID is unknown, or if the
+      # job has no targets.
       - alert: EtcdClusterUnreachable
         expr: >-
           max by (cluster_id) (up * on (job, instance) group_left (cluster_id) etcd_agent:node_info) == 0
@@ -56,7 +58,7 @@ groups:
           command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#quorum-lost"
 
-      # The nodes that are affected by one of the alerts above.
+      # The nodes that have a firing alert for a cluster outage.
       - record: etcd_agent:node_in_outage
         expr: >-
           (etcd_agent:node_info
@@ -101,7 +103,7 @@ groups:
           command: "etcd-agentctl health; etcd-agentctl diagnose"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
 
-      # The nodes for which one of the alerts above reports an outage or a failed member.
+      # The nodes that have a firing alert for a cluster outage or a member failure.
       - record: etcd_agent:node_broken
         expr: >-
           etcd_agent:node_in_outage
@@ -301,8 +303,8 @@ groups:
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca"
 
-      # etcd recommends a p99 below 10 ms, which is the threshold of the agent's own check. This alert fires at the
-      # latency that delays heartbeats.
+      # The agent's fsync-latency check warns at 10 ms, as etcd recommends. This alert uses a higher threshold of 100 ms,
+      # at which the disk can delay Raft heartbeats.
       - alert: EtcdFsyncSlow
         expr: >-
           histogram_quantile(0.99,
