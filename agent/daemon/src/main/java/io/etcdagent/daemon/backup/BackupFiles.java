@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.CorruptionException;
@@ -213,7 +214,7 @@ public class BackupFiles {
         } catch (EtcdException e) {
             throw new SnapshotException("Cannot read a snapshot from etcd: " + e.getMessage(), e);
         } catch (IOException e) {
-            throw new SnapshotException("Cannot write to " + directory + ": " + e, e);
+            throw new SnapshotException("Cannot write to " + directory + ": " + FileErrors.describe(e), e);
         }
     }
 
@@ -349,7 +350,7 @@ public class BackupFiles {
             verifyWithChecksum(backup.file());
             evictFromPageCache(backup.file());
         } catch (IOException e) {
-            throw new SnapshotException("Cannot read backup " + backup.file() + ": " + e, e);
+            throw new SnapshotException("Cannot read backup " + backup.file() + ": " + FileErrors.describe(e), e);
         } catch (SnapshotException e) {
             Path corruptFile = backup.file().resolveSibling(backup.name() + CORRUPT_SUFFIX);
             String renameNote;

@@ -26,6 +26,7 @@ import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
+import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -672,7 +673,8 @@ public final class Backups implements AutoCloseable {
             candidates =
                     files.list().stream().filter(backup -> !backup.corrupt()).toList();
         } catch (IOException e) {
-            throw new SnapshotException("Cannot list the backups in " + files.directory() + ": " + e, e);
+            throw new SnapshotException(
+                    "Cannot list the backups in " + files.directory() + ": " + FileErrors.describe(e), e);
         }
         for (Backup backup : candidates) {
             try {

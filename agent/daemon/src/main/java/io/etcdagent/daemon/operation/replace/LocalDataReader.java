@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.JoinGates.LocalData;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.StoredMember;
@@ -54,7 +55,7 @@ final class LocalDataReader {
                     .value();
             return new LocalData.Present(new ClusterId(metadata.get().clusterId()), member, hasPeers, clientData);
         } catch (IOException | CorruptionException e) {
-            return new LocalData.Unreadable(RestoredData.describe(e));
+            return new LocalData.Unreadable(FileErrors.describe(e));
         }
     }
 

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.unit.UnitException;
@@ -244,7 +245,7 @@ final class MemberReplacement {
         } catch (RetryLaterException e) {
             return handleFailure(String.valueOf(e.getMessage()));
         } catch (IOException e) {
-            return handleFailure("Cannot replace the data: " + RestoredData.describe(e));
+            return handleFailure("Cannot replace the data: " + FileErrors.describe(e));
         }
     }
 

@@ -26,6 +26,7 @@ import io.etcdagent.daemon.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
 import io.etcdagent.daemon.operation.ClusterObserver;
 import io.etcdagent.daemon.operation.LocalEtcd;
+import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.datadir.wal.WalWrites;
 import java.io.IOException;
 import java.net.URI;
@@ -154,7 +155,7 @@ public final class RebuildCheck {
                 }
                 sourceIndex = wal.lastUnchangedIndex(sourceIndex, highWaterMark.term());
             } catch (IOException e) {
-                walState = backup.isEmpty() ? new WalState.Unreadable(RestoredData.describe(e)) : walState;
+                walState = backup.isEmpty() ? new WalState.Unreadable(FileErrors.describe(e)) : walState;
             }
         }
         long localRevision = Math.max(localState.revision(), localData.revision());

@@ -28,6 +28,7 @@ import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildEvidence;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
+import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
@@ -133,7 +134,7 @@ final class RebuildOperation extends Operation {
             }
             return result;
         } catch (UnitException | IOException | OperationStoreException e) {
-            return unfinishedResult(RestoredData.describe(e));
+            return unfinishedResult(FileErrors.describe(e));
         }
     }
 
@@ -174,7 +175,7 @@ final class RebuildOperation extends Operation {
                     revision));
         } catch (IOException e) {
             throw OperationAbortedException.failed(
-                    Notice.of("Cannot stage the new data: " + RestoredData.describe(e)), e);
+                    Notice.of("Cannot stage the new data: " + FileErrors.describe(e)), e);
         }
         run.enterPhase(Phase.MOVE_ASIDE, "rechecking the gates and installing the new data");
     }
@@ -443,7 +444,7 @@ final class RebuildOperation extends Operation {
             } catch (IOException e) {
                 return OperationResult.of(
                                 OperationState.FAILED,
-                                Notice.of("Dry run failed.").withDetail(RestoredData.describe(e)))
+                                Notice.of("Dry run failed.").withDetail(FileErrors.describe(e)))
                         .withGates(gates);
             }
             events.enterPhase(Phase.MOVE_ASIDE, "would install the restored data and keep the old data");

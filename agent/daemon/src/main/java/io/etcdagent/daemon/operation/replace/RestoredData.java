@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.storage.FileErrors;
 import io.etcdagent.daemon.unit.ProcessLauncher;
 import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
@@ -23,10 +24,8 @@ import io.etcdagent.protocol.FileSize;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.net.URI;
-import java.nio.file.AccessDeniedException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -186,7 +185,7 @@ public final class RestoredData {
                     Optional.empty());
         } catch (IOException | CorruptionException e) {
             return DataSource.unreadable(
-                    "Cannot use the source data: " + describe(e) + "."
+                    "Cannot use the source data: " + FileErrors.describe(e) + "."
                             + (backup.isPresent() && e instanceof FileSystemException
                                     ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
                                     : ""),
@@ -218,23 +217,12 @@ public final class RestoredData {
         } catch (CorruptionException e) {
             return Optional.of(e.corruption().toString());
         } catch (IOException e) {
-            return Optional.of(describe(e));
+            return Optional.of(FileErrors.describe(e));
         }
     }
 
     private Path sourceFile(Optional<String> backup) throws IOException {
         return backup.isPresent() ? backupDirectory.resolve(backup.get()) : MemberFiles.databaseFile(dataDirectory());
-    }
-
-    /** Returns the message of the exception, adding the cause where the JDK reports only a file name. */
-    static String describe(Exception exception) {
-        if (exception instanceof NoSuchFileException missing) {
-            return missing.getFile() + " does not exist";
-        }
-        if (exception instanceof AccessDeniedException denied) {
-            return denied.getFile() + ": permission denied";
-        }
-        return String.valueOf(exception.getMessage());
     }
 
     private Optional<String> findBlocker(MvccStore.Info info) throws IOException {
